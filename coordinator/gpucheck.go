@@ -142,7 +142,7 @@ func (p *checkProgress) whyStuck(a proto.AgentInfo, now time.Time) string {
 	// The agent first finishes the run that it has.
 	longest := 2*time.Duration(p.task.TimeoutSeconds)*time.Second + checkPatience
 	switch {
-	case a.ID != "" && !a.TakesChecks || now.Sub(p.busy) > checkPatience:
+	case now.Sub(p.busy) > checkPatience:
 		return cmp.Or(inventory.WhyNotRunning(a), "its agent reported no result; if that happens again, see whether its NATS credentials allow control messages")
 	case now.Sub(p.asked) > longest:
 		return fmt.Sprintf("its agent was busy for over %s", longest)

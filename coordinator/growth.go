@@ -95,29 +95,22 @@ func (c *Coordinator) noteGrowth(ctx context.Context, result proto.Result) error
 	return c.storeIncreases(ctx, found)
 }
 
-// noteMissedGrowth searches the runs that older releases have stored, once in a term and until all coordinators are
-// upgraded.
+// noteMissedGrowth searches the runs that older releases have stored, once.
 func (t *gpuTerm) noteMissedGrowth(ctx context.Context) error {
 	view := t.registry.View()
-	isUpgraded := view.CanStore(registry.FeatureGrownRuns)
-	if view.Inventory.RunsCompared || (t.hasSearchedRuns && !isUpgraded) {
+	if view.Inventory.RunsCompared {
 		return nil
 	}
 	if err := t.storeIncreases(ctx, growth.FindMissed(view)); err != nil {
 		return err
 	}
-	t.hasSearchedRuns = true
-	if !isUpgraded {
-		return nil
-	}
 	return t.updateInventory(ctx, registry.UpdateInventory{RunsCompared: true})
 }
 
-// storeIncreases stores by how much jobs have come to need more than their results say. While a coordinator is older
-// than 0.6.0 there is no inventory, and it does nothing.
+// storeIncreases stores by how much jobs have come to need more than their results say.
 func (c *Coordinator) storeIncreases(ctx context.Context, found registry.Increases) error {
 	view := c.registry.View()
-	if len(found) == 0 || !hasInventory(view) {
+	if len(found) == 0 {
 		return nil
 	}
 	if err := c.updateInventory(ctx, registry.UpdateInventory{Increases: found}); err != nil {
@@ -132,7 +125,7 @@ func (c *Coordinator) storeIncreases(ctx context.Context, found registry.Increas
 
 // discardChecks deletes check runs that say nothing about today's answers. The next plan orders new ones.
 func (c *Coordinator) discardChecks(ctx context.Context, keys []registry.Key) error {
-	if len(keys) == 0 || !c.registry.View().CanStore(registry.FeatureDiscardedChecks) {
+	if len(keys) == 0 {
 		return nil
 	}
 	keys = keys[:min(len(keys), maxRetracted)]

@@ -22,8 +22,6 @@ type gpuTerm struct {
 	checks   map[proto.AgentID]*checkProgress
 	// advanced is the Inventory.Index for which the checks' next runs were last sent.
 	advanced uint64
-	// hasSearchedRuns says that it has looked for growth among the runs that an older release has stored.
-	hasSearchedRuns bool
 }
 
 func (c *Coordinator) newGPUTerm() *gpuTerm {
@@ -31,11 +29,7 @@ func (c *Coordinator) newGPUTerm() *gpuTerm {
 }
 
 // audit brings the inventory up to date, starts the checks that are due, and keeps odd GPUs out of the results.
-// While a coordinator is older than 0.6.0 there is no inventory, and it does nothing.
 func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
-	if !hasInventory(t.registry.View()) {
-		return nil
-	}
 	// This comes first: inventory.List looks for GPUs in the runs only until the inventory is first written.
 	err := t.noteAgents(ctx, online)
 	if errors.Is(err, registry.ErrTooLarge) { // sweeps must go on
@@ -52,11 +46,6 @@ func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 		err = t.judgeGPUs(ctx, online)
 	}
 	return err
-}
-
-func hasInventory(v registry.View) bool {
-	_, err := registry.Gate(registry.Command{UpdateInventory: &registry.UpdateInventory{}}, v.Members)
-	return err == nil
 }
 
 func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) error {
@@ -93,7 +82,7 @@ func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error
 	if err := t.storeIncreases(ctx, verdicts.FindIncreases(view)); err != nil {
 		return err
 	}
-	if err := t.noteStandings(ctx, view, verdicts); err != nil {
+	if err := t.noteStandings(ctx, verdicts); err != nil {
 		return err
 	}
 	if err := t.isolateOddGPUs(ctx, view, verdicts, online); err != nil {
@@ -103,9 +92,9 @@ func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error
 }
 
 // noteStandings stores how the GPUs compare, so that they keep their verdicts while others go offline.
-func (t *gpuTerm) noteStandings(ctx context.Context, view registry.View, verdicts inventory.Verdicts) error {
+func (t *gpuTerm) noteStandings(ctx context.Context, verdicts inventory.Verdicts) error {
 	standings := verdicts.NewStandings()
-	if len(standings) == 0 || !view.CanStore(registry.FeatureGPUStandings) {
+	if len(standings) == 0 {
 		return nil
 	}
 	return t.updateInventory(ctx, registry.UpdateInventory{Standings: standings})

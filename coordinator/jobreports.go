@@ -139,10 +139,10 @@ func (t *reportTerm) answer(
 	return a, nil
 }
 
-// save stores new suspicions at once. While a coordinator is too old for them, they wait in memory.
+// save stores new suspicions at once.
 func (t *reportTerm) save(ctx context.Context) error {
 	view := t.registry.View()
-	if len(t.unsaved) == 0 || !view.CanStore(registry.FeatureSuspicions) {
+	if len(t.unsaved) == 0 {
 		return nil
 	}
 	if t.now().Sub(t.saved) < saveEvery && !t.unsaved.HasNews(view) {

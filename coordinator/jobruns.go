@@ -18,7 +18,7 @@ func (c *Coordinator) admitRun(ctx context.Context, result proto.Result) (proto.
 	for {
 		view := c.registry.View()
 		record := view.Records.Get(registry.Key{Origin: result.Origin, Cell: result.CellID})
-		if result.Evidence.Manifest == nil || !isOpen(record, result) || !view.CanStore(registry.FeatureJobFiles) {
+		if result.Evidence.Manifest == nil || !isOpen(record, result) {
 			return logged, nil
 		}
 		admitted := jobchange.Admit(view, record.Cell.Workload, result, c.now().UTC())
@@ -54,19 +54,14 @@ func isOpen(record *registry.Record, r proto.Result) bool {
 func (c *Coordinator) mayBeOfOtherVersion(r proto.Result) bool {
 	view := c.registry.View()
 	record := view.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
-	if record == nil || r.Outcome == proto.OutcomeLost { // its agent checks versions, but may not be listed again yet
+	isLost := r.Outcome == proto.OutcomeLost // its agent checks versions, but may not be listed again yet
+	if record == nil || isLost || r.Evidence.Manifest != nil {
 		return false
 	}
 	w := record.Cell.Workload
-	manifest := r.Evidence.Manifest
-	isOf080 := manifest != nil && !manifest.Parts.HasCurrentRules()
-	isAmbiguous := isOf080 && jobchange.IsAmbiguousTo080(view.Jobs.Known[w.JobID(r.Origin)], r.Evidence.Copy)
-	if manifest != nil && !isAmbiguous {
-		return false
-	}
 	online := c.dispatch.Online()
 	isSender := func(a proto.AgentInfo) bool { return a.ID == r.Agent && a.WatchesJobs }
-	if manifest == nil && slices.ContainsFunc(online, isSender) {
+	if slices.ContainsFunc(online, isSender) {
 		return false
 	}
 	if record.Recheck != nil {

@@ -72,11 +72,8 @@ func (c *Coordinator) newJobTerm() *jobTerm {
 	}
 }
 
-// audit stores what the agents would run, and acts on it. It does nothing while a coordinator is older than 0.8.0.
+// audit stores what the agents would run, and acts on it.
 func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
-	if !t.registry.View().CanStore(registry.FeatureJobFiles) {
-		return nil
-	}
 	if err := t.forgetUnusedJobs(ctx); err != nil {
 		return err
 	}

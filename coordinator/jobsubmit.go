@@ -132,9 +132,6 @@ func (c *Coordinator) addCopyOf(ctx context.Context, a proto.AgentInfo, w proto.
 // and all agents that might run them again would say so.
 func (c *Coordinator) hasUndigestedResults(origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo) bool {
 	view := c.registry.View()
-	if !view.CanStore(registry.FeatureJobFiles) {
-		return false
-	}
 	return slices.ContainsFunc(jobchange.GroupByJob(cells), func(ofJob []proto.Cell) bool {
 		return wouldDigest(c.surveyOf(view), origin, ofJob, agents)
 	})

@@ -214,7 +214,7 @@ func (c *Coordinator) measureWaitingSizesOf(ctx context.Context, origin proto.Or
 func (t *jobTerm) keepReportedSizes(ctx context.Context, online []proto.AgentInfo) error {
 	for {
 		view := t.registry.View()
-		if len(view.ListReportSweeps()) == 0 || !view.CanStore(registry.FeatureReportedSizes) {
+		if len(view.ListReportSweeps()) == 0 {
 			return nil
 		}
 		fleet := jobstatus.Fleet{Survey: t.surveyOf(view), Policies: &t.policies, Online: online, Now: t.now()}

@@ -57,10 +57,6 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 		return Retraction{}, err
 	}
 	cmd := registry.Command{Retract: retract}
-	if !view.CanStore(registry.FeatureKeptResults) && harmsOlderBuilds(view, cmd) {
-		return Retraction{}, &RefusedError{Why: fmt.Sprintf("sweep %s has been repeated, or other sweeps use its recordings, "+
-			"and coordinators before 0.7.0 cannot remove it safely: upgrade all of them first", r.Sweep)}
-	}
 	after, reply := view.After(cmd.TrimFor(view.Members))
 	if reply.Refused != "" {
 		return Retraction{}, &RefusedError{Why: reply.Refused}
@@ -78,15 +74,6 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 		return out, err
 	}
 	return out, nil
-}
-
-// harmsOlderBuilds reports whether a removal under the rules of version 5 would lose recordings that are in use,
-// or could crash a coordinator.
-func harmsOlderBuilds(view registry.View, cmd registry.Command) bool {
-	after, _ := view.After(cmd)
-	effect := describeRetraction(view, after)
-	hasChecks := func(id proto.MatrixID) bool { return id != cmd.Retract.Sweeps[0] && len(view.Sweeps[id].Checks) > 0 }
-	return effect.Kept > 0 || slices.ContainsFunc(effect.Sweeps, hasChecks)
 }
 
 func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
@@ -123,9 +110,6 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 			return nil, &RefusedError{Why: fmt.Sprintf("sweep %s has no cell %.80q", sweep.ID, id)}
 		case v.RecordOf(sweep, id) != record && !record.Resumes(v.RecordOf(sweep, id)):
 			return nil, &RefusedError{Why: fmt.Sprintf("a later sweep has measured %s again, so no answer rests on this result: remove sweep %s to be rid of it", record.Cell, sweep.ID)}
-		}
-		if record.State() == proto.CellCancelled && !v.CanStore(registry.FeatureTakeBack) {
-			continue // an older coordinator would refuse the whole command
 		}
 		cmd.Cells = append(cmd.Cells, key)
 	}

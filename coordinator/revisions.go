@@ -44,7 +44,7 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 	all := changed && !began.Before(t.restUntil)
 	exceeded := t.findExceeded(view)
 	hasNews := all || len(exceeded) > 0 || !registry.Same(t.fits, view.Coefficients)
-	if !hasNews || !view.CanStore(registry.FeatureRevisions) {
+	if !hasNews {
 		t.records = view.Records
 		return nil
 	}

@@ -87,7 +87,7 @@ func (p presentStacks) canRun(n stackNeed) bool {
 // findGone names the driver or torch that some cells wait for in vain, or returns "".
 func (p presentStacks) findGone(n stackNeed) string {
 	switch {
-	case p.canRun(n) || !p.view.CanStore(registry.FeatureStrandedCells):
+	case p.canRun(n):
 		return ""
 	case len(p.stacks[n.pool()]) > 0:
 		return "torch " + n.torch + " with driver " + n.driver
@@ -119,7 +119,7 @@ func (t *jobTerm) resumeStranded(ctx context.Context, present presentStacks) err
 		}
 	}
 	back = lists.Keep(back, func(key registry.Key) bool { return !present.view.IsAbandoned(t.records.Get(key)) })
-	if len(back) == 0 || !present.view.CanStore(registry.FeatureStrandedCells) {
+	if len(back) == 0 {
 		return nil
 	}
 	slices.SortFunc(back, registry.Key.Compare)

@@ -164,10 +164,6 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		reply.Replaced = previous.ID
 		reply.Notices = append(reply.Notices, matrix.Problem{Message: describeReplacement(rollout.DescribePolicy(previous), policyOf(sweep))})
 	}
-	if made := c.registry.View().Sweeps[reply.Matrix.ID]; made != nil && made.Search.Checks < sweep.Search.Checks {
-		reply.Notices = append(reply.Notices, matrix.Problem{Message: "this sweep has no check runs, because a coordinator was older than 0.5.0 or had never been online " +
-			"when it was submitted: once all are upgraded and running, submit the matrix with --again to have its formulas checked"})
-	}
 	c.log.Info("matrix submitted", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return reply, nil
 }
@@ -183,7 +179,8 @@ func (c *Coordinator) prepareToForget(ctx context.Context, origin proto.Origin, 
 // versionWait is how long a submission waits for a new cluster's leader to learn its members' versions, which takes about a second.
 const versionWait = 5 * time.Second
 
-// awaitVersions waits until every member's command version is known. Until then, a sweep would lose its check runs.
+// awaitVersions waits until every member's command version is known. Until then, a sweep would lose what only
+// the newest format can hold.
 func (c *Coordinator) awaitVersions(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, versionWait)
 	defer cancel()

@@ -78,15 +78,6 @@ func (c Cell) RunsOn(s Stack) bool { return c.Torch == "" || c.Torch == s.Torch 
 // the batch size and its cube does not fit an int64, so formulas are computed in float64.
 const MaxSeqLen = 4_194_304
 
-// The largest length and batch size in a matrix of releases up to 0.11.0.
-const (
-	earlierMaxSeqLen = 65_536
-	earlierMaxBatch  = 4_096
-)
-
-// IsLarge reports whether a cell's size is beyond what coordinators up to 0.11.0 were made for.
-func (c Cell) IsLarge() bool { return c.SeqLen > earlierMaxSeqLen || c.Batch > earlierMaxBatch }
-
 // ID is the hash of workload and parameters, GPU model, axes, quota kind, step
 // and protocol version. It depends on no map order.
 func (c Cell) ID() CellID {

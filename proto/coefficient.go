@@ -183,7 +183,7 @@ func TermVariable(name string, seqLen, batch int) float64 {
 const (
 	MissingRunning     = "running"       // some of its cells have not finished
 	MissingFitting     = "fitting"       // the leader is computing it; ask again shortly
-	MissingUpgrade     = "upgrade"       // a coordinator runs an older build, or one made the sweep
+	MissingUpgrade     = "upgrade"       // an older build made the sweep
 	MissingTooFewCells = "too_few_cells" // more cells must be swept
 )
 

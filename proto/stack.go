@@ -65,12 +65,12 @@ type AgentInfo struct {
 	QuotaKinds []QuotaKind `json:"quota_kinds"`
 	// Commands are the texts of the commands that it may run, by name.
 	Commands map[string]string `json:"commands,omitempty"`
-	// TakesChecks says that it runs the tasks of Control.Runs. Agents before 0.6.0 do not.
+	// TakesChecks is always set. Without it, a leader of 0.14.0 would ask the agent for no checks.
 	TakesChecks bool `json:"takes_checks,omitempty"`
 	// WatchesJobs says that its runs have a Manifest, and that it answers Control.Jobs in Jobs.
 	WatchesJobs bool               `json:"watches_jobs,omitempty" doc:"Whether the agent notices changes of the jobs' files."`
 	Jobs        map[JobID]JobState `json:"jobs,omitempty" doc:"Which copy it has of each job, by the job's id."`
-	// WatchRules is the constant of that name in the agent's build, and 0 up to 0.8.0.
+	// WatchRules is the constant of that name in the agent's build.
 	WatchRules int `json:"watch_rules,omitempty" doc:"The number of the rules by which it chooses those files."`
 	// FindsSteps says that its recordings of users' jobs have Evidence.Steps. Those of agents up to 0.14.0 do not.
 	FindsSteps bool `json:"finds_steps,omitempty" doc:"Whether its recordings show which sizes a job's steps reach."`

@@ -93,14 +93,10 @@ func (p *Prober) record(ctx context.Context, task proto.Task, words proto.Comman
 // refuseParams says why a command must not run with a task's parameters, or "". The agent does not rely on the
 // coordinator's check, since a command may hand the values to a shell.
 func refuseParams(w proto.Workload) string {
-	err := w.CheckCommandParams()
-	switch {
-	case err == nil:
-		return ""
-	case len(w.WithoutVersion().Params) == 0: // as in every task of an older coordinator
-		return err.Error() + "; upgrade the coordinators, and give the values under axes.params"
+	if err := w.CheckCommandParams(); err != nil {
+		return err.Error()
 	}
-	return err.Error()
+	return ""
 }
 
 // newOrder makes the folder of one run anew.

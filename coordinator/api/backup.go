@@ -69,7 +69,7 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// noteBackup stores the time of a backup for the health check. Only the leader can, and only once all members are upgraded.
+// noteBackup stores the time of a backup for the health check. Only the leader can.
 func (s *server) noteBackup(ctx context.Context) error {
 	if !s.leads() {
 		return nil
@@ -77,10 +77,7 @@ func (s *server) noteBackup(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, consistentWithin)
 	defer cancel()
 	_, err := s.Registry.Propose(ctx, registry.Command{NoteBackup: &registry.NoteBackup{}})
-	if !errors.Is(err, registry.ErrOldMember) {
-		return err
-	}
-	return nil
+	return err
 }
 
 // restore replaces the registry; the leader alone gets here.

@@ -94,6 +94,9 @@ func uncertain() *Problem {
 func describeOldMember(err error) string {
 	name := "it"
 	if old, isNamed := errors.AsType[*registry.OldMemberError](err); isNamed {
+		if old.IsTooOld() {
+			return old.Error()
+		}
 		name = "coordinator " + old.ID
 	}
 	return "a coordinator in the cluster runs an older build that does not support this: upgrade " + name +

@@ -91,7 +91,7 @@ func (d *adviser) awaitFormulas(ctx context.Context, q formulalookup.Request) (f
 	for {
 		view, at := d.look()
 		found, err := d.findFormulas(ctx, view, at, q)
-		canBeStored := d.Registry.LeaderID() != "" && view.CanStore(registry.FeatureRevisions)
+		canBeStored := d.Registry.LeaderID() != ""
 		if err != nil || !found.IsDue() || !canBeStored {
 			return found, err
 		}

@@ -48,7 +48,6 @@ func (s *server) handler(next http.Handler) http.Handler {
 		} else {
 			body.timeout(bodyTimeout)
 		}
-		defer s.holdBackNewerFields(w, r)()
 		if !reads(r) {
 			if !s.leads() {
 				refusing(s.toLeader)(w, r)

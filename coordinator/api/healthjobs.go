@@ -47,9 +47,9 @@ func (j *jobStatuses) list(ctx context.Context) []jobstatus.Status {
 
 func (j *jobStatuses) listInquiries(ctx context.Context, view registry.View) []jobstatus.Inquiry {
 	if len(view.Suspicions) == 0 {
-		return j.listHeldInquiries()
+		return nil
 	}
-	return append(jobstatus.ListInquiries(j.describeFleet(ctx, view)), j.listHeldInquiries()...)
+	return jobstatus.ListInquiries(j.describeFleet(ctx, view))
 }
 
 // withReportNote tells a job if its cap was just too low for another, and what the fleet is doing about that.

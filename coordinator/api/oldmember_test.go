@@ -15,7 +15,7 @@ import (
 type outgrown struct{ api.ReadOnly }
 
 func (outgrown) Submit(context.Context, coordinator.SubmitRequest) (coordinator.SubmitReply, error) {
-	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w", &registry.OldMemberError{ID: "c", Needs: 2, Has: 1})
+	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w", &registry.OldMemberError{ID: "c", Needs: 14, Has: 13})
 }
 
 // TestOlderCoordinator: a write that waits for an upgrade says so.

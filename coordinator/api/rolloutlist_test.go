@@ -83,11 +83,6 @@ func TestAnAcknowledgedRolloutOpensAgainWhenItGetsWorse(t *testing.T) {
 	c.sweepOn("new", false, swept{card, "590.1", 8 * proto.GiB})
 	c.judge(client, "new")
 	c.wantRollouts(client, "new H200 change true")
-	c.request("POST", leader.URL+"/v1/sweeps/new/acknowledge", "").wantProblem(t, 409, api.CodeRefused, "older build")
-	for _, member := range c.machine.View().Members {
-		member.CommandVersion = registry.NewestCommandVersion()
-		c.apply(registry.Command{SetMember: &registry.SetMember{Member: member}})
-	}
 	for range 2 {
 		if done, err := client.Acknowledge(t.Context(), "new"); err != nil || len(done.Rollouts) != 1 || done.Rollouts[0].Open {
 			t.Fatalf("%+v, %v", done, err)

@@ -16,7 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/hidden"
-	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -85,7 +84,6 @@ type server struct {
 	deniedReports denials
 	reportMetrics *reportMetrics
 	recentReports jobreport.Recent
-	heldReports   suspicion.Held
 }
 
 // New returns the handler of the whole API. It starts nothing.

@@ -50,7 +50,7 @@ func (t *Term) findHostAgent(v registry.View, task proto.Task) proto.AgentID {
 		return ""
 	}
 	a := t.Online()[at]
-	canRun := a.TakesChecks && a.Stack.Pool(a.Origin) == task.Pool() && task.Cell.RunsOn(a.Stack)
+	canRun := a.Stack.Pool(a.Origin) == task.Pool() && task.Cell.RunsOn(a.Stack)
 	isRecent := slices.ContainsFunc(record.Open, func(open registry.OpenTask) bool {
 		return open.Task.ID == task.ID && t.Now().Sub(open.Issued) < hostPatience
 	})

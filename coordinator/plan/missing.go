@@ -14,13 +14,13 @@ import (
 // Missing lists the groups of a view that lack a formula or wait for a newer one, in the order of their keys.
 func (f *Groups) Missing(v registry.View) []proto.MissingFormula {
 	f.catchUp(v)
-	return f.listMissing(v, slices.Collect(maps.Keys(f.cohorts)))
+	return f.listMissing(slices.Collect(maps.Keys(f.cohorts)))
 }
 
 // MissingOf is Missing for the groups that have a workload and exactly these variables.
 func (f *Groups) MissingOf(v registry.View, workload string, env map[string]string) []proto.MissingFormula {
 	f.catchUp(v)
-	return f.listMissing(v, f.cohortsOf[jobName{workload, proto.EnvString(env)}])
+	return f.listMissing(f.cohortsOf[jobName{workload, proto.EnvString(env)}])
 }
 
 func (f *Groups) catchUp(v registry.View) {
@@ -31,8 +31,7 @@ func (f *Groups) catchUp(v registry.View) {
 	f.update(v)
 }
 
-func (f *Groups) listMissing(v registry.View, cohorts []registry.GroupKey) (out []proto.MissingFormula) {
-	upgrading := v.HasOlderMember(registry.FeatureFormulas) // an older leader fits neither cap nor reserve
+func (f *Groups) listMissing(cohorts []registry.GroupKey) (out []proto.MissingFormula) {
 	for _, key := range slices.SortedFunc(slices.Values(cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
 		if c.inWork == 0 && len(c.groups) == 0 && c.countIn(proto.CellCancelled) == len(c.settled) {
@@ -44,7 +43,7 @@ func (f *Groups) listMissing(v registry.View, cohorts []registry.GroupKey) (out 
 			groups[0].fit.Group.CUDA, groups[0].fit.Group.Torch = "", ""
 		}
 		for _, g := range groups {
-			if m := g.describeMissing(upgrading); len(m.Targets) > 0 {
+			if m := g.describeMissing(); len(m.Targets) > 0 {
 				out = append(out, m)
 			}
 		}
@@ -74,7 +73,7 @@ func (f *Groups) follow(records registry.Records) bool {
 	return true
 }
 
-func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
+func (g *group) describeMissing() proto.MissingFormula {
 	m := proto.MissingFormula{Group: g.fit.Group, QuotaKind: g.fit.Key.QuotaKind, Origin: g.fit.Key.Origin,
 		Targets: []string{"allocated", "reserved", "process", proto.TargetCap, proto.TargetReserve}}
 	awaited := (g.outdated || g.isChecking()) && g.bounded >= fewestCells
@@ -93,8 +92,6 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		m.Reason = proto.MissingFitting
 		m.Message = fmt.Sprintf("the formulas are being tested at other sizes, with %s done",
 			lists.Counted(len(g.fit.Checks), "run"))
-	case awaited && upgrading:
-		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
 	case awaited && len(g.fit.Checks) > 0:
 		m.Reason = proto.MissingFitting
 		m.Message = fmt.Sprintf("the formulas are being updated after %s; the earlier ones are served meanwhile",

@@ -89,8 +89,6 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		}
 		pr.Log.Warn("the memory model leaves out a recording", "family", b.Family.Family, "why", why)
 	}
-	// Older coordinators can read neither the jumps nor a model that has them.
-	b.FindsJumps = b.FindsJumps && pr.Registry.View().CanStore(registry.FeatureJumps)
 	m, more, err := buildModel(ctx, b, recordings)
 	if ctx.Err() != nil {
 		return set, ctx.Err()

@@ -76,11 +76,8 @@ func (pr *Predictor) serveMeanwhile(
 	return nil
 }
 
-// noteNoFormula ends the wait for formulas that a fit did not give. During an upgrade it is left to a later leader.
+// noteNoFormula ends the wait for formulas that a fit did not give.
 func (pr *Predictor) noteNoFormula(ctx context.Context, f plan.Fit) error {
-	if !pr.Registry.View().CanStore(registry.FeatureNoFormula) {
-		return nil
-	}
 	note := registry.NoFormula{Key: f.Key, Inputs: f.Inputs}
 	if _, err := pr.Registry.Propose(ctx, registry.Command{NoteNoFormula: &note}); err != nil {
 		return fmt.Errorf("note that the fit gave no formula: %w", err)

@@ -210,7 +210,7 @@ func (t *Term) measureGrownJobs(ctx context.Context, agents []proto.AgentInfo) e
 	for {
 		view := t.Registry.View()
 		all := listGrowth(view, agents)
-		if len(all) == 0 || !view.CanStore(registry.FeatureGrowthSweeps) || t.lookedForGrowth.isSame(view, all) {
+		if len(all) == 0 || t.lookedForGrowth.isSame(view, all) {
 			return nil
 		}
 		add, waits := findGrowthSweep(view, all, t.Now())

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -122,7 +121,7 @@ func (ms moves) addReturns(v registry.View, all []Comparison) []Comparison {
 // closed, and open again when a GPU returns.
 func (t *Term) lapseAcknowledgements(ctx context.Context, v registry.View) error {
 	isUnchanged := v.Inventory.Index == t.lapsedAt && registry.Same(v.Sweeps, t.lapsedFor)
-	if t.Online == nil || isUnchanged || !v.CanStore(registry.FeatureLapses) {
+	if t.Online == nil || isUnchanged {
 		return nil
 	}
 	agents := t.Online()
@@ -143,7 +142,7 @@ func (t *Term) lapseAcknowledgements(ctx context.Context, v registry.View) error
 			continue
 		}
 		lapse := &registry.Acknowledge{ID: s.ID, Acknowledgement: proto.Acknowledgement{Seen: kept}, Lapse: true}
-		if _, err := t.Registry.Propose(ctx, registry.Command{Acknowledge: lapse}); err != nil && !errors.Is(err, registry.ErrOldMember) {
+		if _, err := t.Registry.Propose(ctx, registry.Command{Acknowledge: lapse}); err != nil {
 			return fmt.Errorf("let the acknowledgement of %s lapse: %w", s.ID, err)
 		}
 	}

@@ -156,7 +156,7 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: e.Search, Source: order.Source,
 		Set: append(slices.Clone(order.Set), "target.gpu="+n.stack.GPU, "axes.driver="+n.stack.Driver), Cells: cells, Rollout: &proto.Rollout{Trigger: trigger}}
 	add.ID = newSweepID(v, *add)
-	add.RecordAll = v.CanStore(registry.FeatureOwnRecordings) && jobchange.ReplacesResults(v, order.Origin, cells)
+	add.RecordAll = jobchange.ReplacesResults(v, order.Origin, cells)
 	add.Rollout.Job = FindJobChange(v, order.Origin, cells, n.agents)
 	if add.Rollout.Job != nil {
 		trigger.Kind = proto.TriggerNewJob

@@ -96,30 +96,8 @@ func (q *Queue) repairConsumers(ctx context.Context, s jetstream.Stream, pools m
 			if err := q.reset(ctx, s, src.durable); err != nil {
 				return err
 			}
-			delete(there, src.durable)
 		}
 		q.forget(src) // another coordinator may have removed it
-		q.ensurePool(ctx, src)
-	}
-	return q.widenConsumers(ctx, s, there)
-}
-
-// widenConsumers replaces the pools' consumers at which too few agents may wait, as those made before release 0.7.0.
-// The tasks stay in the stream, but those that are running would run twice. So it waits for a moment without any,
-// unless agents are already being turned away.
-func (q *Queue) widenConsumers(ctx context.Context, s jetstream.Stream, consumers map[string]*jetstream.ConsumerInfo) error {
-	for name, info := range consumers {
-		pool, ofPool := strings.CutPrefix(name, durableOf(""))
-		limit := info.Config.MaxWaiting
-		if !ofPool || limit >= maxWaiting || info.Paused || info.NumAckPending > 0 && info.NumWaiting < limit {
-			continue
-		}
-		q.cfg.Log.Info("recreating a NATS consumer, so that more agents can wait for tasks", "consumer", name)
-		if err := q.reset(ctx, s, name); err != nil {
-			return err
-		}
-		src := q.poolSource(proto.Pool(pool))
-		src.lease = max(src.lease, info.Config.AckWait)
 		q.ensurePool(ctx, src)
 	}
 	return nil

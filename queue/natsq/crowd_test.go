@@ -90,39 +90,3 @@ func waitInCrowd(t *testing.T, agents, connections int, idle time.Duration) {
 		t.Logf("%d agents: %d tasks were published, taken and acked in %v", agents, len(batch), time.Since(began))
 	}
 }
-
-// TestOldConsumerIsReplaced: a consumer of release 0.6.0 gets room for more agents, no task is lost, and none runs twice.
-func TestOldConsumerIsReplaced(t *testing.T) {
-	url, ctx := server(t, natsserver.Config{}), t.Context()
-	tasks := queuetest.Tasks("580", 4)
-	pool, js := tasks[0].Pool(), operator(t, url)
-	_, err := open(t, natsq.Config{URL: url}).Publish(ctx, tasks)
-	check(t, err)
-	old := consumerInfo(t, js, pool).Config
-	old.MaxWaiting = 0
-	check(t, js.DeleteConsumer(ctx, natsq.TasksStream, old.Durable))
-	_, err = js.CreateConsumer(ctx, natsq.TasksStream, old)
-	check(t, err)
-
-	coordinator, agent := open(t, natsq.Config{URL: url, Lease: 2 * old.AckWait}), open(t, natsq.Config{URL: url, Agent: true})
-	limitAfterAudit := func() int {
-		_, err := coordinator.Waiting(ctx)
-		check(t, err)
-		return consumerInfo(t, js, pool).Config.MaxWaiting
-	}
-
-	running, err := agent.Next(ctx, pool)
-	check(t, err)
-	if limit := limitAfterAudit(); limit != 512 {
-		t.Errorf("the consumer was replaced while a task ran: %d agents may wait", limit)
-	}
-	check(t, running.Ack(ctx))
-	if limit := limitAfterAudit(); limit < 10_000 {
-		t.Errorf("%d agents may wait", limit)
-	}
-	for _, want := range tasks[1:] {
-		if got, err := takeTask(ctx, agent, pool); err != nil || got != want.ID {
-			t.Fatalf("took %s, %v; want %s", got, err, want.ID)
-		}
-	}
-}

@@ -162,7 +162,7 @@ func (q *Queue) ensureConsumer(ctx context.Context, src source) (pullConsumer, e
 	} else if err == nil {
 		have := cons.CachedInfo().Config
 		want.AckWait = max(want.AckWait, have.AckWait)
-		want.MaxWaiting = have.MaxWaiting // it cannot be changed; see widenConsumers
+		want.MaxWaiting = have.MaxWaiting // it cannot be changed
 		if have.AckWait != want.AckWait || have.MaxDeliver != want.MaxDeliver || have.MaxAckPending != want.MaxAckPending ||
 			len(have.BackOff) > 0 || have.InactiveThreshold > 0 {
 			cons, err = makeConsumer(ctx, s, want)

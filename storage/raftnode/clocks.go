@@ -18,7 +18,7 @@ func (g *group) noteClock(id string, theirs time.Time) {
 }
 
 // ClockOffsets returns how far the clock of each other member was ahead of this node's when Members last asked it,
-// to within some seconds. It leaves out those that did not answer, and builds before 0.11.0.
+// to within some seconds. It leaves out those that did not answer.
 func (n *Node) ClockOffsets() map[string]time.Duration {
 	members := n.memberIDs()
 	n.group.mu.Lock()

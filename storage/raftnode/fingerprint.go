@@ -20,7 +20,7 @@ func (n *Node) ownFingerprint() string {
 }
 
 // Fingerprints asks all members for theirs, and returns them by id, with this node's own. It leaves out those that do
-// not answer or offer none, as builds before 0.12.0.
+// not answer or offer none.
 func (n *Node) Fingerprints(ctx context.Context) map[string]string {
 	found := map[string]string{}
 	var mu sync.Mutex // guards found

@@ -32,6 +32,7 @@ type group struct {
 	reached   atomic.Uint64      // what noteReached has noted
 	hashes    hashCache
 	unwritten unwritten
+	versions  peerVersions
 	// goals are what each member that answers should get next; see setGoals. A map is replaced, never changed.
 	goals atomic.Pointer[map[raft.ServerID]goal]
 	// abilities is nil until OfferAbilities.

@@ -28,7 +28,7 @@ func (n *Node) testAbilities(ctx context.Context) []string {
 }
 
 // Successors asks the voters that follow this node and have caught up what they can do, and returns that by their
-// ids. Builds before 0.11.0 name nothing.
+// ids.
 func (n *Node) Successors(ctx context.Context) map[string][]string {
 	servers, _ := n.servers() // none if the node is closed
 	found := map[string][]string{}

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -141,29 +140,6 @@ func TestEmptiedMemberWaitsForTheOthers(t *testing.T) {
 	if trouble := w.victim.node.Load().Stats().Trouble; trouble != "" {
 		t.Errorf("it still says %q", trouble)
 	}
-}
-
-// Fault: the same while the others run release 0.8.0, whose status does not say where their logs end.
-func TestEmptiedMemberAmongOlderBuilds(t *testing.T) {
-	t.Parallel()
-	w := writeWithBareMajority(t)
-	for _, m := range []*proxiedMember{w.writer, w.lagging} {
-		status := *m.proxy.stream.status.Load()
-		older := func(ctx context.Context, q statusRequest) nodeStatus {
-			s := status(ctx, q)
-			return nodeStatus{ID: s.ID, State: s.State, Leader: s.Leader, Formed: s.Formed, Applied: s.Applied}
-		}
-		m.proxy.stream.status.Store(&older)
-	}
-	emptyFolder(t, w.victim)
-	w.start(w.victim)
-	w.await("it follows the leader", func() bool { return w.victim.node.Load().LeaderID() != "" })
-	w.stop(w.writer)
-	w.expectNoLeader()
-	w.await("it asks for the last leader", func() bool {
-		return strings.Contains(w.victim.node.Load().Stats().Trouble, "start the last leader")
-	})
-	w.expectWriteOnceItsCopyIsBack()
 }
 
 // Fault: a member's folder is emptied, and a leader of an earlier term sends it entries. Then: it takes none, since

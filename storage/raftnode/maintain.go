@@ -46,6 +46,7 @@ func (n *Node) maintain(ctx context.Context) {
 			n.noteReached()
 			n.CanAnswer() // so that the node notes how far it is, even if nobody asks
 			n.paceSnapshots(n.View().Records.Len())
+			n.noteOldPeer(ctx)
 			m.look(ctx)
 		}
 	}
@@ -81,7 +82,7 @@ func (m *maintainer) look(ctx context.Context) {
 }
 
 // hasUnknownVersion reports whether a member has begun to answer, but has not been asked for its version yet.
-// Until it is, the cluster writes only what its first release could read.
+// Until it is, the cluster writes only what the last release can read.
 func (m *maintainer) hasUnknownVersion(s raft.Server) bool {
 	_, isKnown := m.Applies()[string(s.ID)]
 	return !isKnown && m.group.contact(s.ID).last.After(m.compared) && !m.silent[s.ID]

@@ -180,6 +180,8 @@ func (n *Node) fits(ctx context.Context, s Server, member bool) error {
 		return fmt.Errorf("%w: the coordinator at %s is %q, not %q", ErrNotFit, s.RaftAddr, theirs.ID, s.ID)
 	case theirs.Formed && !member:
 		return fmt.Errorf("%w: %q has formed or joined a cluster before: stop it, empty its data_dir and start it with join: true", ErrNotFit, s.ID)
+	case registry.CheckPeer(s.ID, theirs.Applies) != nil:
+		return fmt.Errorf("%w: %q runs a release that is too old for this cluster: upgrade it", ErrNotFit, s.ID)
 	}
 	return nil
 }

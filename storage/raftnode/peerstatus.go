@@ -27,10 +27,7 @@ const statusTimeout = 2 * time.Second
 // statusRequest asks a node how it stands, once it has applied At.
 type statusRequest struct {
 	At uint64 `json:"at,omitempty"`
-	// Late is always set: builds that are released wait for the state's hash without
-	// it, longer than whoever asks.
-	Late bool `json:"hash_may_be_late,omitempty"`
-	// Brief leaves out the hash, and Abilities asks for a test of those. Builds before 0.11.0 know neither.
+	// Brief leaves out the hash, and Abilities asks for a test of those.
 	Brief     bool `json:"brief,omitempty"`
 	Abilities bool `json:"abilities,omitempty"`
 }
@@ -57,24 +54,24 @@ type nodeStatus struct {
 	Applies int `json:"applies,omitempty"`
 	// Trouble is what a person has to do for it to go on; empty for nothing.
 	Trouble string `json:"trouble,omitempty"`
-	// Log is nil up to release 0.8.0.
+	// Log is nil only in the answer of a release that is too old to take part.
 	Log *logStatus `json:"log,omitempty"`
 
-	// The rest is empty up to release 0.10.0. Restored is the index from which the log goes on since the last
-	// recovery or restore, once that is known to be committed. Now is the node's clock.
+	// Restored is the index from which the log goes on since the last recovery or restore, once that is known to be
+	// committed. Now is the node's clock.
 	Members   []string  `json:"members,omitempty"`
 	Restored  uint64    `json:"restored,omitempty"`
 	Now       time.Time `json:"now,omitzero"`
 	Abilities []string  `json:"abilities,omitempty"`
 	// NewestKept is the result of newestKeptSweep.
 	NewestKept time.Time `json:"newest_kept,omitzero"`
-	// Fingerprint is empty up to release 0.11.0.
+	// Fingerprint is the result of ownFingerprint.
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
 // trouble says what a person has to do for this node to go on, or is empty.
 func (n *Node) trouble() string {
-	return cmp.Or(n.group.unwritten.trouble(n.cfg.DataDir), n.guard.trouble())
+	return cmp.Or(n.group.unwritten.trouble(n.cfg.DataDir), n.guard.trouble(), n.group.versions.trouble())
 }
 
 // status answers a request, once this node has applied its At or a second has passed.
@@ -152,7 +149,6 @@ func (s *stream) ask(ctx context.Context, at raft.ServerAddress, q statusRequest
 	if err := conn.SetDeadline(end); err != nil {
 		return out, err
 	}
-	q.Late = true
 	text, _ := json.Marshal(q) // numbers and booleans always marshal
 	if _, err := conn.Write(append(append([]byte{statusByte}, text...), '\n')); err != nil {
 		return out, fmt.Errorf("ask %s: %w", at, err)

@@ -35,6 +35,9 @@ func (n *Node) propose(ctx context.Context, cmd registry.Command) (registry.Repl
 	if err := n.mayPropose(ctx); err != nil {
 		return registry.Reply{}, err
 	}
+	if err := n.checkPeers(ctx); err != nil {
+		return registry.Reply{}, err
+	}
 	if cmd.Version == 0 {
 		var err error
 		if cmd.Version, err = n.version(cmd); err != nil {
@@ -58,7 +61,7 @@ func (n *Node) propose(ctx context.Context, cmd registry.Command) (registry.Repl
 
 // version is the one under which a command may go into the log of this cluster.
 // A member that has announced none, or that the registry does not know yet,
-// counts as one of the first build.
+// counts as one of the last release.
 func (n *Node) version(cmd registry.Command) (int, error) {
 	servers, err := n.servers()
 	if err != nil {

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -48,7 +49,7 @@ func (n *Node) Restore(ctx context.Context, from io.Reader, force bool) (registr
 	// never goes back. Raft burns the position after it.
 	index := max(backup.AppliedIndex, n.raft.LastIndex()) + restoreGap
 	next := backup.Replacing(now, max(index, registry.RestoreIndex(now.AppliedTime)))
-	if err := next.ReadableByMembers(); err != nil {
+	if err := cmp.Or(n.checkPeers(ctx), next.ReadableByMembers()); err != nil {
 		return registry.Restored{}, fmt.Errorf("restore: %w", err)
 	}
 	var packed bytes.Buffer

@@ -25,7 +25,7 @@ type stream struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 	status     atomic.Pointer[func(context.Context, statusRequest) nodeStatus] // nil until the node is open
-	// transport is raft's, once that runs on this stream.
+	// transport is raft's, once that runs on this stream. Only tests use it.
 	transport *raft.NetworkTransport
 
 	mu    sync.Mutex // guards conns
@@ -43,13 +43,11 @@ func listen(cfg Config, memberHosts func() []string) (*stream, error) {
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &stream{Listener: listener, advertised: listener.Addr(), tls: cfg.CurrentTLS, ctx: ctx, stop: stop, conns: map[net.Conn]bool{}}
+	s := &stream{Listener: listener, advertised: listener.Addr(), ctx: ctx, stop: stop, conns: map[net.Conn]bool{}}
 	if own := cfg.own(); own.RaftAddr != "" {
 		s.advertised = address(own.RaftAddr)
 	}
-	if s.tls == nil {
-		s.tls = func() *tls.Config { return cfg.TLS }
-	}
+	s.tls = cfg.currentTLS
 	s.accept = func() *tls.Config { return serverTLS(s.tls(), memberHosts) }
 	return s, nil
 }

@@ -90,8 +90,8 @@ func (n *Node) askForLogs(servers []Server, asked map[string]bool, answers map[s
 		}
 		asked[server.RaftAddr] = true
 		wait.Go(func() {
-			status, err := n.askForLog(raft.ServerAddress(server.RaftAddr))
-			if err != nil || status.ID == "" || status.ID == n.cfg.ID {
+			status, err := n.stream.askStatus(n.stream.ctx, raft.ServerAddress(server.RaftAddr), 0)
+			if err != nil || status.Log == nil || status.ID == n.cfg.ID {
 				return
 			}
 			mu.Lock()
@@ -100,26 +100,6 @@ func (n *Node) askForLogs(servers []Server, asked map[string]bool, answers map[s
 		})
 	}
 	wait.Wait()
-}
-
-// askForLog returns a member's status with its Log.
-func (n *Node) askForLog(at raft.ServerAddress) (nodeStatus, error) {
-	status, err := n.stream.askStatus(n.stream.ctx, at, 0)
-	if err != nil || status.Log != nil {
-		return status, err
-	}
-	status.Log = &logStatus{}
-	if !status.Formed {
-		return status, nil
-	}
-	// Up to release 0.8.0 a status says nothing of the log, but raft does when it refuses entries of term 0.
-	// That leaves out the term of the last entry, which is at most the current one.
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}
-	request := &raft.AppendEntriesRequest{RPCHeader: header}
-	var refusal raft.AppendEntriesResponse
-	err = n.stream.transport.AppendEntries(raft.ServerID(status.ID), at, request, &refusal)
-	status.Log.lostLog = lostLog{Term: refusal.Term, LastIndex: refusal.LastLog, LastTerm: refusal.Term}
-	return status, err
 }
 
 // newest returns the answer with the newest log, or an empty one.

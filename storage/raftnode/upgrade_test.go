@@ -81,18 +81,14 @@ func TestRestoreOfANewerBackupWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
 	n := lone(t, t.TempDir())
 	view := must(registry.ReadBackup(gunzip(t, "testdata/version5.backup")))(t)
-	for _, r := range view.Records.All() {
-		kept := *r
-		kept.Kept = true
-		view.Records = view.Records.With(&kept)
-		break
-	}
+	view.FleetID = "fleet"
 	var backup bytes.Buffer
 	must(0, view.WriteBackup(&backup))(t)
-	for version, want := range []error{registry.ErrOldMember, nil} {
-		propose(t, n, registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: "n1", API: "http://n1:1", CommandVersion: 5 + version}}})
+	for i, want := range []error{registry.ErrOldMember, nil} {
+		member := registry.Member{ID: "n1", API: "http://n1:1", CommandVersion: registry.OldestPeerFormat + i}
+		propose(t, n, registry.Command{SetMember: &registry.SetMember{Member: member}})
 		if _, err := n.Restore(patient(t), bytes.NewReader(backup.Bytes()), true); !errors.Is(err, want) {
-			t.Errorf("with a member of version %d: %v, want %v", 5+version, err, want)
+			t.Errorf("with a member of version %d: %v, want %v", member.CommandVersion, err, want)
 		}
 	}
 }

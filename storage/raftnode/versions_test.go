@@ -20,19 +20,20 @@ func TestVersionsAreTheMembersOwn(t *testing.T) {
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
 		cfgs[i].keep = hasty
-		cfgs[i].build = registry.CommandVersion + i
+		cfgs[i].build = registry.OldestPeerFormat + i
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)
-	propose(t, l, registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: "n3", API: "http://n3:1", CommandVersion: registry.CommandVersion + 2}}})
+	newest := registry.Member{ID: "n3", API: "http://n3:1", CommandVersion: registry.OldestPeerFormat + 2}
+	propose(t, l, registry.Command{SetMember: &registry.SetMember{Member: newest}})
 	until(t, "the leader has asked everybody", func() bool { return len(leader(t, nodes...).Applies()) == 3 })
 	for i, n := range nodes {
-		if has := leader(t, nodes...).Applies()[n.cfg.ID]; has != registry.CommandVersion+i {
+		if has := leader(t, nodes...).Applies()[n.cfg.ID]; has != registry.OldestPeerFormat+i {
 			t.Errorf("%s is said to apply %d", n.cfg.ID, has)
 		}
 	}
 	for _, m := range l.Members(patient(t)) {
-		if want := registry.CommandVersion + int(m.ID[1]-'1'); m.Applies != want {
+		if want := registry.OldestPeerFormat + int(m.ID[1]-'1'); m.Applies != want {
 			t.Errorf("%s applies %d, want %d", m.ID, m.Applies, want)
 		}
 	}

@@ -89,15 +89,14 @@ func ReadBackup(r io.Reader) (View, error) {
 // The AppliedTime of now must be the time of the restore.
 func (v View) Replacing(now View, at uint64) View {
 	now.Inventory.Increases = now.Inventory.Increases.Since(v.AppliedIndex) // the backup has the earlier ones
-	if !now.HasOlderMember(FeatureRestores) {
-		v.Restores = v.restoresAfter(now, at)
-	}
+	v.Restores = v.restoresAfter(now, at)
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
 	v.Inventory = v.Inventory.mergedWith(now.Inventory)
 	noteLastOnline(v.Inventory.GPUs, v.AppliedTime, now)
 	v.Jobs = v.Jobs.mergedWith(now.Jobs)
-	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {
-		v.LastBackup = v.AppliedTime // only for a backup whose format has that field anyway
+	v.LastBackup = now.LastBackup
+	if v.AppliedTime.After(now.LastBackup) {
+		v.LastBackup = v.AppliedTime
 	}
 	if now.AppliedTime.After(v.AppliedTime) {
 		v.AppliedTime = now.AppliedTime
@@ -112,9 +111,7 @@ func (v View) AfterLosingHistory(leastIndex uint64, now time.Time) View {
 		v.AppliedTime = now
 	}
 	at := max(leastIndex, RestoreIndex(v.AppliedTime))
-	if !v.HasOlderMember(FeatureRestores) {
-		v.Restores = v.restoresAfter(v, at)
-	}
+	v.Restores = v.restoresAfter(v, at)
 	v.AppliedIndex = at
 	v.Restored = at
 	return v

@@ -2,7 +2,6 @@ package registry_test
 
 import (
 	"bytes"
-	"errors"
 	"testing"
 	"time"
 
@@ -93,20 +92,5 @@ func TestMatrixTakesOverACheckRun(t *testing.T) {
 	s.submit("second", s.fit.Checks[0].Cell)
 	if rec := s.machine.View().Records.Get(s.key); rec.IsCheck() || rec.Settled != nil {
 		t.Errorf("the cell is not searched: %+v", rec)
-	}
-}
-
-func TestOlderCoordinatorsGetSweepsWithoutCheckRuns(t *testing.T) {
-	members := map[string]registry.Member{"new": {CommandVersion: 4}, "old": {CommandVersion: 3}}
-	fit := newCheckedSweep(t).fit
-	fit.KeepAll = true
-	for _, c := range []registry.Command{{AddSweep: &registry.AddSweep{Search: proto.Search{Checks: 5}}}, {SetCoefficients: &fit}} {
-		if _, err := registry.Gate(c, members); !errors.Is(err, registry.ErrOldMember) {
-			t.Errorf("an older coordinator would get %+v", c)
-		}
-		trimmed := c.TrimFor(members)
-		if _, err := registry.Gate(trimmed, members); err != nil || c.SetCoefficients != nil && !trimmed.SetCoefficients.KeepAll {
-			t.Errorf("trimmed to %+v: %v", trimmed, err)
-		}
 	}
 }

@@ -99,11 +99,4 @@ func TestKeepAllKeepsEveryRevision(t *testing.T) {
 	if first := history[0].Items()[0]; len(history) != HistoryLimit+4 || first.Revision != 1 || first.Terms[0].Value != 1 {
 		t.Fatalf("%d earlier revisions, the first is %+v", len(history), first)
 	}
-	old := map[string]Member{"old": {CommandVersion: 2}}
-	if _, err := Gate(c, old); err == nil {
-		t.Error("a member that would drop revisions gets the command")
-	}
-	if version, err := Gate(coefficients(l, 1, "m-a"), old); version != CommandVersion || err != nil {
-		t.Errorf("a usual fit has version %d: %v", version, err)
-	}
 }

@@ -39,7 +39,7 @@ type Command struct {
 	CarrySpread bool `json:"carry_spread,omitempty"`
 }
 
-// CommandVersion is the command version that every build applies.
+// CommandVersion is the first version of commands. Every build applies it.
 const CommandVersion = 1
 
 // AddSweep adds a submission and the records of cells not known yet. The same

@@ -7,41 +7,14 @@ import (
 	"slices"
 )
 
-// Feature names something that the first release could not store. The table in features.go lists them all.
+// Feature names something that a coordinator of the last release cannot store. The table in features.go lists them all.
 type Feature string
 
 // The features that other code asks for. The rest have their names only in the table.
 const (
-	FeatureFormulas         Feature = "formulas for cap and reserve"
-	FeatureBaselines        Feature = "baselines"
-	FeatureKeptResults      Feature = "kept results"
-	FeatureRevisions        Feature = "revisions"
-	FeatureRestores         Feature = "restores"
-	FeatureLapses           Feature = "lapsed acknowledgements"
-	FeatureConfirmedBackups Feature = "confirmed backups"
-	FeatureJobFiles         Feature = "files of jobs"
-	FeatureRevisionsByName  Feature = "revisions for all versions of a job"
-	FeatureGPUStandings     Feature = "standings of GPUs"
-	FeatureSpotChecks       Feature = "spot checks"
-	FeatureWatchedCopies    Feature = "watched copies"
-	FeatureAgentCopies      Feature = "copies of agents"
-	FeatureOwnRecordings    Feature = "a recording for each cell"
-	FeatureSuspicions       Feature = "suspicions"
-	FeatureNoFormula        Feature = "fits without a formula"
-	FeatureReportedSizes    Feature = "reported sizes"
-	FeatureHigherRuns       Feature = "higher runs of spot checks"
-	FeatureCutPieces        Feature = "cut pieces"
-	FeatureSeveralProcesses Feature = "suspicions of several processes"
-	FeatureGrownRuns        Feature = "runs that show growth"
-	FeatureGrowthSweeps     Feature = "sweeps after growth"
-	FeatureTakeBack         Feature = "taking back later runs"
-	FeatureDiscardedChecks  Feature = "discarded check runs"
-	FeatureJumps            Feature = "jumps"
-	FeatureStrandedCells    Feature = "stranded cells"
-	FeatureStoppedAgents    Feature = "stopped agents"
-	FeatureHabits           Feature = "habits of jobs"
-	FeatureSteps            Feature = "steps of jobs"
-	FeatureLeaps            Feature = "workspaces that leap"
+	FeatureFleetID Feature = "ids of fleets"
+	FeatureSteps   Feature = "steps of jobs"
+	FeatureLeaps   Feature = "workspaces that leap"
 )
 
 // feature is an entry of the table. Any of its functions may be nil.
@@ -131,16 +104,15 @@ func formatOf(name Feature) int {
 }
 
 // NewestCommandVersion returns the newest command version that this build applies, which is that of its newest Feature.
-func NewestCommandVersion() int { return features[len(features)-1].format }
+func NewestCommandVersion() int {
+	if len(features) == 0 {
+		return OldestPeerFormat
+	}
+	return features[len(features)-1].format
+}
 
 // CanStore reports whether every coordinator knows a feature. One that has not announced its version knows none.
 func (v View) CanStore(name Feature) bool { return allApply(formatOf(name), v.Members) }
-
-// HasOlderMember reports whether a coordinator has announced a version that lacks a feature. Unlike CanStore, it leaves
-// out those that have announced none.
-func (v View) HasOlderMember(name Feature) bool {
-	return !allApply(formatOf(name), v.announcedMembers())
-}
 
 // Needs is the lowest command version in which c can be written: that of the newest Feature that it uses.
 func (c Command) Needs() int {
@@ -149,7 +121,7 @@ func (c Command) Needs() int {
 			return features[i].format
 		}
 	}
-	return CommandVersion
+	return OldestPeerFormat
 }
 
 // snapshotVersion returns the lowest version that the view can be written in.
@@ -159,12 +131,13 @@ func (v View) snapshotVersion() int {
 			return features[i].format
 		}
 	}
-	return SnapshotVersion
+	return OldestPeerFormat
 }
 
 // Prepare returns a command as the leader proposes it: with the newest rules that all members know, and in the lowest
 // version that it can be written in. It fails with ErrOldMember if a member could not apply it, and so would stop.
 func (v View) Prepare(c Command) (_ Command, err error) {
+	requestRules(&c, v)
 	for i := range features {
 		if request := features[i].request; request != nil {
 			request(&c, v)
@@ -200,7 +173,22 @@ type OldMemberError struct {
 	Needs, Has int
 }
 
+// CheckPeer fails with an OldMemberError if a coordinator whose newest format is this one cannot run beside this build.
+func CheckPeer(id string, format int) error {
+	if format >= OldestPeerFormat {
+		return nil
+	}
+	return &OldMemberError{ID: id, Needs: OldestPeerFormat, Has: format}
+}
+
+// IsTooOld reports whether the coordinator cannot run beside this build at all.
+func (e *OldMemberError) IsTooOld() bool { return e.Has < OldestPeerFormat }
+
 func (e *OldMemberError) Error() string {
+	if e.IsTooOld() {
+		return fmt.Sprintf("coordinator %s runs a release older than %s, which cannot run beside this one, "+
+			"so nothing was changed: stop all coordinators, and then start the new ones", e.ID, oldestPeerRelease)
+	}
 	const form = "%s: this needs command version %d and %s supports up to %d; " +
 		"upgrade it, or remove it if it is gone for good"
 	return fmt.Sprintf(form, ErrOldMember, e.Needs, e.ID, e.Has)
@@ -229,5 +217,6 @@ func allApply(format int, members map[string]Member) bool {
 	return !hasValue(members, func(m Member) bool { return m.newestFormat() < format })
 }
 
-// newestFormat takes a member that has announced no version for the first build that had members.
-func (m Member) newestFormat() int { return max(m.CommandVersion, CommandVersion) }
+// newestFormat takes a member that has announced no version for the oldest that may take part. So it does one that has
+// announced less: that was before all coordinators were stopped for the upgrade, or else CheckPeer refuses it.
+func (m Member) newestFormat() int { return max(m.CommandVersion, OldestPeerFormat) }

@@ -9,10 +9,13 @@ import (
 
 func TestTableOfFeaturesIsInOrder(t *testing.T) {
 	seen := map[Feature]bool{}
-	previous := CommandVersion
+	previous := OldestPeerFormat
 	for _, f := range features {
 		if seen[f.name] {
 			t.Errorf("%q has two entries", f.name)
+		}
+		if f.format <= OldestPeerFormat {
+			t.Errorf("every coordinator knows %q, so it needs no entry", f.name)
 		}
 		if f.format != previous && f.format != previous+1 {
 			t.Errorf("%q has format %d, and follows an entry of format %d", f.name, f.format, previous)
@@ -31,72 +34,47 @@ func viewWithMember(format int) View {
 }
 
 func TestAFeatureWaitsForAllMembers(t *testing.T) {
-	for _, c := range []struct {
-		format             int
-		canStore, hasOlder bool
-	}{{0, false, false}, {5, false, true}, {6, true, false}, {7, true, false}} {
-		v := viewWithMember(c.format)
-		canStore := v.CanStore(FeatureConfirmedBackups)
-		hasOlder := v.HasOlderMember(FeatureConfirmedBackups)
-		if canStore != c.canStore || hasOlder != c.hasOlder {
-			t.Errorf("with a member of format %d, CanStore is %t and HasOlderMember %t", c.format, canStore, hasOlder)
+	for format, want := range map[int]bool{0: false, 5: false, OldestPeerFormat: false, NewestCommandVersion(): true} {
+		v := viewWithMember(format)
+		_, err := v.Prepare(Command{NameFleet: &NameFleet{}})
+		if got := v.CanStore(FeatureFleetID); got != want || errors.Is(err, ErrOldMember) == want {
+			t.Errorf("with a member of format %d, CanStore is %t and Prepare gives %v", format, got, err)
 		}
 	}
 }
 
-func TestPrepareRequestsTheRulesThatAllMembersKnow(t *testing.T) {
+// A member that has never been online has format 0, and one that was stopped for the upgrade may have any.
+func TestPrepareRequestsTodaysRulesWhateverMembersHaveAnnounced(t *testing.T) {
 	full := GroupKey{Group: "full"}
 	imported := GroupKey{Origin: proto.OriginImported}
 	fit := func(key GroupKey) Command { return Command{SetCoefficients: &SetCoefficients{Key: key}} }
 	again := Command{AddSweep: &AddSweep{Remeasure: true}}
 	allRules := AddSweep{Remeasure: true, MergeEqual: true, OpensOnlyChanges: true, SparesOtherTorch: true}
-	for _, c := range []struct {
-		format      int
-		given, want Command
-	}{
-		{12, Command{Settle: &Settle{}}, Command{Version: 12, Settle: &Settle{}, CarryRuns: true, CarrySpread: true}},
-		{11, Command{AddSweep: &AddSweep{}}, Command{Version: 11, AddSweep: &AddSweep{OpensOnlyChanges: true}}},
-		{11, again, Command{Version: 11, AddSweep: &allRules}},
-		{10, again, Command{Version: 7, AddSweep: &AddSweep{Remeasure: true, MergeEqual: true}}},
-		{10, Command{Settle: &Settle{}}, Command{Version: 10, Settle: &Settle{}, CarryRuns: true}},
-		{9, Command{Settle: &Settle{}}, Command{Version: 1, Settle: &Settle{}}},
-		{7, fit(GroupKey{}), Command{Version: 7, SetCoefficients: &SetCoefficients{OneSeries: true}}},
-		{7, fit(imported), Command{Version: 1, SetCoefficients: &SetCoefficients{Key: imported}}},
-		{6, fit(full), Command{Version: 3, SetCoefficients: &SetCoefficients{Key: full, KeepAll: true}}},
+	own := []proto.Cell{{Workload: proto.Workload{Name: "job"}.WithCommand("train")}}
+	for _, c := range []struct{ given, want Command }{
+		{Command{Settle: &Settle{}}, Command{Settle: &Settle{}, CarryRuns: true, CarrySpread: true}},
+		{Command{AddSweep: &AddSweep{}}, Command{AddSweep: &AddSweep{OpensOnlyChanges: true}}},
+		{again, Command{AddSweep: &allRules}},
+		{
+			Command{AddSweep: &AddSweep{Cells: own}},
+			Command{AddSweep: &AddSweep{Cells: own, OpensOnlyChanges: true, ComparesSizes: true}},
+		},
+		{fit(GroupKey{}), Command{SetCoefficients: &SetCoefficients{OneSeries: true}}},
+		{fit(imported), fit(imported)},
+		{fit(full), Command{SetCoefficients: &SetCoefficients{Key: full, KeepAll: true, OneSeries: true}}},
 	} {
-		v := viewWithMember(c.format)
-		v.History = map[GroupKey][]*CoefficientSet{full: make([]*CoefficientSet, HistoryLimit)}
-		before := toJSON(c.given)
-		got, err := v.Prepare(c.given)
-		if err != nil || toJSON(got) != toJSON(c.want) {
-			t.Errorf("under format %d, got %s (%v), want %s", c.format, toJSON(got), err, toJSON(c.want))
+		c.want.Version = OldestPeerFormat
+		for _, format := range []int{0, 5, OldestPeerFormat, NewestCommandVersion()} {
+			v := viewWithMember(format)
+			v.History = map[GroupKey][]*CoefficientSet{full: make([]*CoefficientSet, HistoryLimit)}
+			before := toJSON(c.given)
+			got, err := v.Prepare(c.given)
+			if err != nil || toJSON(got) != toJSON(c.want) {
+				t.Errorf("under format %d, got %s (%v), want %s", format, toJSON(got), err, toJSON(c.want))
+			}
+			if toJSON(c.given) != before {
+				t.Errorf("the caller's command %s was changed", before)
+			}
 		}
-		if toJSON(c.given) != before {
-			t.Errorf("the caller's command %s was changed", before)
-		}
-	}
-	if _, err := viewWithMember(4).Prepare(again); !errors.Is(err, ErrOldMember) {
-		t.Errorf("a command that a member cannot apply gives %v", err)
-	}
-}
-
-// TestEveryFieldKeepsItsFormat cannot see what takes a certain value, or two fields at once.
-func TestFeaturesOfSeveralFieldsKeepTheirFormats(t *testing.T) {
-	resumed := View{Records: Records{}.With(&Record{}), Settlements: map[Key][]*Settlement{{}: {{Resumes: 1}}}}
-	if got := resumed.snapshotVersion(); got != 6 {
-		t.Errorf("an earlier settlement that resumes another has format %d, want 6", got)
-	}
-	byName := GroupKey{Group: allVersionsSuffix}
-	if got := (View{Served: map[GroupKey][]*Revision{byName: nil}}).snapshotVersion(); got != 7 {
-		t.Errorf("revisions for all versions have format %d, want 7", got)
-	}
-	revisions := Command{AddRevisions: &AddRevisions{Revisions: []Revision{{Key: byName}, {}}}}
-	if got := revisions.TrimFor(viewWithMember(6).Members).AddRevisions.Revisions; len(got) != 1 {
-		t.Errorf("format 6 gets the revisions %+v, want only the second", got)
-	}
-	counted := Command{TakeResult: &TakeResult{}}
-	counted.TakeResult.Result.Evidence.Meters = proto.Meters{Weights: new(proto.GiB), WeightsMethod: 1}
-	if counted.TrimFor(viewWithMember(10).Members).evidence().Meters.Weights != nil {
-		t.Error("format 10 gets weights without the method that counted them")
 	}
 }

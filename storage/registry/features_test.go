@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -113,7 +114,7 @@ func describeGate(c Command) string {
 	text := fmt.Sprint(c.Needs())
 	before := toJSON(c)
 	last := before
-	for format := NewestCommandVersion(); format >= CommandVersion; format-- {
+	for format := NewestCommandVersion(); format >= OldestPeerFormat; format-- {
 		trimmed := c.TrimFor(map[string]Member{"a": {CommandVersion: format}})
 		if trimmed.Needs() > format {
 			break
@@ -146,7 +147,7 @@ func TestEveryFieldKeepsItsFormat(t *testing.T) {
 }
 
 // TestReleasedDocumentsKeepTheirBytes reads the commands, snapshots and backups of every format. They come out as they
-// went in, with the format that this build finds for them.
+// went in, apart from the number of the format.
 func TestReleasedDocumentsKeepTheirBytes(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(wiretest.Root, "v*", "*"))
 	if err != nil || len(files) == 0 {
@@ -164,9 +165,29 @@ func TestReleasedDocumentsKeepTheirBytes(t *testing.T) {
 			continue // TestWireHistory applies it
 		}
 		again, err := write(text)
-		if err != nil || !bytes.Equal(bytes.TrimSpace(again), bytes.TrimSpace(text)) {
+		if err != nil || WithoutFormat(again) != WithoutFormat(text) {
 			t.Errorf("%s is written again as %.200s (%v)", file, again, err)
 		}
+	}
+}
+
+// formatNumbers matches the version in a document's first line, and a snapshot's checksum, which covers that.
+var formatNumbers = regexp.MustCompile(`^\{("v"|"format":"oomfleet-registry","version"):\d+|\{"end":\{"sha256":"\w+"`)
+
+// WithoutFormat returns what a command or a snapshot says, whichever format it was written in.
+func WithoutFormat(document []byte) string {
+	return strings.TrimSpace(formatNumbers.ReplaceAllString(string(document), ""))
+}
+
+// The first release wrote this snapshot, and took its checksum for the state's hash.
+func TestTheHashDoesNotDependOnTheFormat(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(wiretest.Root, "v1", "snapshot.jsonl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	view, err := ReadBackup(bytes.NewReader(text))
+	if err != nil || view.snapshotVersion() == SnapshotVersion || !bytes.Contains(text, []byte(view.Hash())) {
+		t.Errorf("in format %d it has the hash %s (%v)", view.snapshotVersion(), view.Hash(), err)
 	}
 }
 

@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// FeatureFleetID is the feature of View.FleetID.
-const FeatureFleetID Feature = "ids of fleets"
-
 // NameFleet gives a fleet that has no id its View.FleetID.
 type NameFleet struct {
 	ID string `json:"id"`

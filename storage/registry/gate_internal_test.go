@@ -8,17 +8,18 @@ import (
 
 // TestGate: nothing is proposed that a member's build would stop at.
 func TestGate(t *testing.T) {
-	old, current, silent := Member{ID: "b", CommandVersion: 1}, Member{ID: "a", CommandVersion: 2}, Member{ID: "c"}
+	old, current := Member{ID: "b", CommandVersion: 13}, Member{ID: "a", CommandVersion: 14}
+	silent, stopped := Member{ID: "c"}, Member{ID: "d", CommandVersion: 5}
 	for name, tc := range map[string]struct {
 		needs   int
 		members map[string]Member
 		blocks  string
 	}{
-		"first version, all builds":    {1, map[string]Member{"a": current, "b": old, "c": silent}, ""},
-		"second version, all upgraded": {2, map[string]Member{"a": current}, ""},
-		"second version, one old":      {2, map[string]Member{"a": current, "b": old}, "b supports up to 1"},
-		"second version, one silent":   {2, map[string]Member{"a": current, "c": silent}, "c supports up to 1"},
-		"nobody has announced":         {1, nil, ""},
+		"oldest version, all builds":  {13, map[string]Member{"a": current, "b": old, "c": silent, "d": stopped}, ""},
+		"newer version, all upgraded": {14, map[string]Member{"a": current}, ""},
+		"newer version, one old":      {14, map[string]Member{"a": current, "b": old}, "b supports up to 13"},
+		"newer version, one silent":   {14, map[string]Member{"a": current, "c": silent}, "c supports up to 13"},
+		"nobody has announced":        {13, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			version, err := gate(tc.needs, tc.members)

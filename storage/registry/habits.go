@@ -69,29 +69,3 @@ func (v View) addHabits(report *proto.Report, sweep *Sweep, cells []*Record) {
 		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
 	})
 }
-
-// requestComparesSizes leaves out built-in workloads, which are known to use their sizes.
-func requestComparesSizes(c *Command, _ View) {
-	if c.AddSweep == nil || len(c.AddSweep.Cells) == 0 {
-		return
-	}
-	if c.AddSweep.Cells[0].Workload.IsUsersOwn() {
-		edit(&c.AddSweep).ComparesSizes = true
-	}
-}
-
-func comparesSizes(c Command) bool {
-	isSet := func(add *AddSweep) bool { return add != nil && add.ComparesSizes }
-	return isSet(c.AddSweep) || isSet(c.jobs().Sweep)
-}
-
-func dropComparesSizes(c *Command) {
-	if c.AddSweep != nil {
-		edit(&c.AddSweep).ComparesSizes = false
-	}
-	if c.jobs().Sweep != nil {
-		edit(&edit(&c.UpdateJobs).Sweep).ComparesSizes = false
-	}
-}
-
-func dropHabits(c *Command) { edit(&c.TakeResult).Result.Evidence.Habits = proto.Habits{} }

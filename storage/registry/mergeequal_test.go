@@ -54,14 +54,3 @@ func TestSweepsThatShareAResultCanBeRemovedInAnyOrder(t *testing.T) {
 		}
 	}
 }
-
-func TestMergingWaitsUntilAllCoordinatorsAreUpgraded(t *testing.T) {
-	add := remeasure("night", 64)
-	add.AddSweep.MergeEqual = true
-	for version, want := range map[int]bool{6: false, 7: true} {
-		members := map[string]Member{"a": {ID: "a", CommandVersion: version}}
-		if got := add.TrimFor(members).AddSweep.MergeEqual; got != want {
-			t.Errorf("members of version %d merge: %v", version, got)
-		}
-	}
-}

@@ -13,9 +13,4 @@ func (r *Record) OwnSettings() string {
 // ReplayedCell returns the cell with the allocator settings that were in force. It is for replays, and has another id.
 func (r *Record) ReplayedCell() proto.Cell { return r.Cell.WithOwnSettings(r.OwnSettings()) }
 
-var ownSettingsFeature = feature{
-	name: "allocator settings of a job's own", format: 14,
-	inCommand: func(c Command) bool { return c.evidence().Meters.OwnSettings != "" },
-	drop:      func(c *Command) { edit(&c.TakeResult).Result.Evidence.Meters.OwnSettings = "" },
-	inRun:     func(r *Run) bool { return r.Meters.OwnSettings != "" },
-}
+func dropOwnSettings(c *Command) { edit(&c.TakeResult).Result.Evidence.Meters.OwnSettings = "" }

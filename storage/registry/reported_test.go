@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -41,20 +40,4 @@ func TestAReportedCellIsMeasuredAgainWithItsMatrix(t *testing.T) {
 	}
 	l.measure(200, 2*proto.GiB)
 	l.wantReport("reported", SweepSettled, 2*proto.GiB)
-}
-
-func TestReportedSizesWaitForAllCoordinators(t *testing.T) {
-	members := map[string]Member{"new": {CommandVersion: 9}, "old": {CommandVersion: 8}}
-	for name, c := range map[string]Command{
-		"its sweep":           reportSweep("reported", 200),
-		"its end":             {UpdateSuspicions: &UpdateSuspicions{Sizes: []SetReportedSize{{}}}},
-		"a spot check's runs": {UpdateJobs: &UpdateJobs{Confirm: []Confirmation{{Runs: []Run{{}}}}}},
-	} {
-		if _, err := Gate(c.TrimFor(members), members); !errors.Is(err, ErrOldMember) {
-			t.Errorf("%s: got %v, want ErrOldMember", name, err)
-		}
-	}
-	if got := newReportedLog(t).View().snapshotVersion(); got != 9 {
-		t.Errorf("the snapshot has version %d", got)
-	}
 }

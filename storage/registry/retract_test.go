@@ -203,7 +203,7 @@ func TestRetractingImportsGoesBackOneByOne(t *testing.T) {
 	}
 	v, err := ReadBackup(&backup)
 	isWithdrawn := v.Coefficients[key] == nil && len(v.Revisions(key)) == 3
-	isSound := v.Whole() == nil && v.snapshotVersion() == 5
+	isSound := v.Whole() == nil
 	if err != nil || !isWithdrawn || !isSound {
 		t.Fatalf("%v, %v: %+v", err, v.Whole(), v.Revisions(key))
 	}

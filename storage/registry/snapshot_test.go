@@ -84,10 +84,12 @@ func TestRestoreRefuses(t *testing.T) {
 		"after the last record": {good + "x", ErrSnapshotDamaged, "after the last record"},
 		"an unknown field":      {lines[0] + `{"sweeps":{}}` + "\n" + good, ErrSnapshotDamaged, "unknown field"},
 		"an empty line":         {lines[0] + "{}\n" + good, ErrSnapshotDamaged, "unknown record type"},
-		"a newer version":       {strings.Replace(good, `"version":1`, `"version":99,"more":true`, 1), ErrSnapshotVersion, "start the build that wrote it"},
-		"something other":       {"PK\x03\x04\n", ErrSnapshotDamaged, "header is missing"},
-		"a foreign header":      {`{"format":"other","version":1}` + "\n", ErrSnapshotDamaged, "header is missing"},
-		"a header's unknown":    {strings.Replace(good, `"version":1`, `"version":1,"more":true`, 1), ErrSnapshotDamaged, "unknown field"},
+		"a newer version": {strings.Replace(good, `"version":`, `"more":true,"version":9`, 1),
+			ErrSnapshotVersion, "start the build that wrote it"},
+		"something other":  {"PK\x03\x04\n", ErrSnapshotDamaged, "header is missing"},
+		"a foreign header": {`{"format":"other","version":1}` + "\n", ErrSnapshotDamaged, "header is missing"},
+		"a header's unknown": {strings.Replace(good, `"version":`, `"more":true,"version":`, 1),
+			ErrSnapshotDamaged, "unknown field"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := fullLog(t)

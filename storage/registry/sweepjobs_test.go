@@ -1,43 +1,11 @@
 package registry
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-func TestParamsAndLargeSizesNeedUpgradedCoordinators(t *testing.T) {
-	members := map[string]Member{"a": {CommandVersion: 11}, "b": {CommandVersion: 10}}
-	for name, change := range map[string]func(*proto.Cell){
-		"a long input":  func(c *proto.Cell) { c.SeqLen = 65_537 },
-		"a large batch": func(c *proto.Cell) { c.Batch = 4_097 },
-		"two variants":  func(c *proto.Cell) { c.Workload.Params = map[string]string{"recycles": "7"} },
-	} {
-		l := newLog(t)
-		cmd := sweep("new", 64, 65_536)
-		cmd.AddSweep.Source = "a matrix"
-		if _, err := Gate(cmd, members); err != nil {
-			t.Fatal(err)
-		}
-		change(&cmd.AddSweep.Cells[0])
-		if _, err := Gate(cmd, members); !errors.Is(err, ErrOldMember) {
-			t.Errorf("%s: got %v, want ErrOldMember", name, err)
-		}
-		l.apply(cmd)
-		if got := l.View().snapshotVersion(); got != 11 {
-			t.Errorf("%s: snapshot version %d", name, got)
-		}
-	}
-	cmd := sweep("new", 64)
-	cmd.AddSweep.Source = "a matrix"
-	cmd.AddSweep.Cells[0].Workload = proto.Workload{Name: "job",
-		Params: map[string]string{"n": "1"}}.WithCommand("a {n}")
-	if _, err := Gate(cmd, members); !errors.Is(err, ErrOldMember) {
-		t.Errorf("a command with a parameter: got %v, want ErrOldMember", err)
-	}
-}
 
 func TestASweepWithSeveralJobsOnSeveralDrivers(t *testing.T) {
 	l := newLog(t)

@@ -36,14 +36,3 @@ func TestEarlierRunsCountWhileTheyExplainTheNewOne(t *testing.T) {
 		}
 	}
 }
-
-func TestRemeasuringDoesNotWaitForAllCoordinators(t *testing.T) {
-	members := map[string]Member{"new": {CommandVersion: 9}, "old": {CommandVersion: 8}}
-	c := remeasure("again", 128)
-	c.AddSweep.KeepVariation = true
-	c.AddSweep.By = "admin"
-	trimmed := c.TrimFor(members)
-	if _, err := Gate(trimmed, members); err != nil || trimmed.AddSweep.By != "admin" {
-		t.Errorf("the command is %+v (%v)", trimmed.AddSweep, err)
-	}
-}

@@ -141,12 +141,14 @@ func TestWireSnapshot(t *testing.T) {
 // TestWireHistory: today's build makes of a log of every version the state that
 // the build of that version made. Two builds in one cluster would else diverge.
 func TestWireHistory(t *testing.T) {
-	for _, folder := range wiretest.Versions(t) {
+	folders := wiretest.Versions(t)
+	for _, folder := range folders {
+		rewrites := wiretest.Rewriting() && folder == folders[len(folders)-1]
 		log, err := os.ReadFile(filepath.Join(folder, "history.jsonl"))
-		if err != nil && !wiretest.Rewriting() {
+		if err != nil && !rewrites {
 			t.Fatal(err)
 		}
-		if wiretest.Rewriting() {
+		if rewrites {
 			log = history(t)
 			wiretest.Golden(t, filepath.Join(folder, "history.jsonl"), log)
 		}
@@ -164,7 +166,14 @@ func TestWireHistory(t *testing.T) {
 		if err := m.Snapshot(&state); err != nil {
 			t.Fatal(err)
 		}
-		wiretest.Golden(t, filepath.Join(folder, "history_state.jsonl"), state.Bytes())
+		stateFile := filepath.Join(folder, "history_state.jsonl")
+		if rewrites {
+			wiretest.Golden(t, stateFile, state.Bytes())
+		}
+		want, err := os.ReadFile(stateFile)
+		if err != nil || registry.WithoutFormat(state.Bytes()) != registry.WithoutFormat(want) {
+			t.Errorf("%s: the log gives another state (%v):\n%s", folder, err, state.Bytes())
+		}
 	}
 }
 

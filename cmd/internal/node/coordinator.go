@@ -38,6 +38,15 @@ func (a *Process) RunCoordinator(
 ) (err error) {
 	log := a.Log.With("component", "coordinator", "id", me.ID)
 	reg := NewMetrics()
+	certificates, err := WatchCertificates(fleet, &me, a.Events.With("id", me.ID))
+	if err != nil {
+		return err
+	}
+	nodeCfg := RaftConfig(fleet, me, log, reg)
+	nodeCfg.TLS, nodeCfg.CurrentTLS = certificates.RaftTLS(), certificates.RaftTLS
+	if err := raftnode.CheckPeers(ctx, nodeCfg); err != nil {
+		return err
+	}
 	backends := newBackends(me, log)
 	traces, err := backends.openTraces(ctx, fleet.Traces)
 	if err != nil {
@@ -45,10 +54,6 @@ func (a *Process) RunCoordinator(
 	}
 	store := watchedStore{traces, newStoreWatch(traces, fleet.Traces)}
 	tokens, err := OpenTokens(fleet, a.Log.With("component", "api"))
-	if err != nil {
-		return err
-	}
-	certificates, err := WatchCertificates(fleet, &me, a.Events.With("id", me.ID))
 	if err != nil {
 		return err
 	}
@@ -65,8 +70,6 @@ func (a *Process) RunCoordinator(
 	if err := metric.Register(reg, newFullness(ctx, q.Stats), monitor.Metrics(ctx)); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
-	nodeCfg := RaftConfig(fleet, me, log, reg)
-	nodeCfg.TLS, nodeCfg.CurrentTLS = certificates.RaftTLS(), certificates.RaftTLS
 	node, err := raftnode.Open(nodeCfg)
 	if err != nil {
 		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
@@ -89,7 +92,8 @@ func (a *Process) RunCoordinator(
 	node.OfferAbilities(able.proven)
 	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
 		Cluster: local, AllowSimulated: a.IsTrial,
-		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor,
+		Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
 		return err
 	}

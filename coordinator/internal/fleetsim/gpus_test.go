@@ -44,6 +44,9 @@ type upkeepCounts struct{ Checks, Incomplete, LeadersLost, Named, Rerun, Retract
 
 // hearOrders takes direct runs, and the order to leave the queue to others.
 func (a *agent) hearOrders(c proto.Control) {
+	if a.upkeep == nil { // only the histories of GPUs play checks, and in the others those time out
+		return
+	}
 	for _, d := range c.Runs {
 		isSame := func(t proto.Task) bool { return t.ID == d.Task.ID && t.Fence == d.Task.Fence }
 		if slices.Contains(d.Agents, a.id) && !a.taken[run{d.Task.ID, d.Task.Fence}] && !slices.ContainsFunc(a.direct, isSame) {

@@ -41,7 +41,7 @@ func (q *stream) present() []proto.AgentInfo {
 
 func (a *agent) info() proto.AgentInfo {
 	i := proto.AgentInfo{ID: a.id, Origin: proto.OriginSimulated, Stack: a.stack, Card: a.card(), QuotaKinds: proto.QuotaKinds(), State: proto.AgentIdle,
-		TakesChecks: a.upkeep != nil}
+		TakesChecks: true}
 	switch {
 	case a.draining():
 		i.State = proto.AgentDraining

@@ -68,8 +68,6 @@ func reportObstacle(alike []Status, subject string) health.Finding {
 	switch s.Obstacle {
 	case NeedsSubmission:
 		return report("and may need more than the fleet answers", submit)
-	case OldCoordinator:
-		return report("and spot checks wait until all coordinators are upgraded", "upgrade them, or "+submit)
 	case Crashes:
 		advice := "repair the job"
 		if s.Policy == nil || len(s.Crashed) > 0 {

@@ -24,9 +24,8 @@ const (
 	Unswept
 	// Changed means that the hosts have another version of the job by now, which is not measured yet.
 	Changed
-	// Waiting means that no agent takes the run, and Upgrading that a coordinator is too old to store it.
+	// Waiting means that no agent takes the run.
 	Waiting
-	Upgrading
 	// NoPolicy, AtLimit and Paused mean that the size is measured now only if an operator asks.
 	NoPolicy
 	AtLimit
@@ -45,7 +44,7 @@ const (
 type Inquiry struct {
 	*registry.Suspicion
 	Stage Stage
-	// Size is how to measure it. It is set from the stage Upgrading on, except for Over.
+	// Size is how to measure it. It is set from the stage Waiting on, except for Over.
 	Size ReportedSize
 	// Run is set for Fits and RunFailed.
 	Run *registry.Run
@@ -109,8 +108,6 @@ func (i *Inquiry) findStage(f Fleet, d jobchange.Deployment) Stage {
 		return Waiting
 	case isRunning:
 		return Running
-	case !v.CanStore(registry.FeatureReportedSizes):
-		return Upgrading
 	}
 	return i.askPolicy(f, d, record)
 }

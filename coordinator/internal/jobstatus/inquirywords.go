@@ -154,8 +154,6 @@ func (i Inquiry) describeStage() (state, advice string) {
 		return "and the job has changed", "wait for its new answers, unless another finding asks for more"
 	case Waiting:
 		return "and the fleet's own run waits for an agent", "start or free one"
-	case Upgrading:
-		return "and the fleet's own run waits until all coordinators are upgraded", "upgrade them"
 	case NoPolicy:
 		return "and no rollout policy is measuring it", measure
 	case AtLimit:

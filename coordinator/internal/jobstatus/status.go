@@ -52,8 +52,6 @@ const (
 	NoObstacle Obstacle = iota
 	// NeedsSubmission means that no policy measures the cells, or that an operator has cancelled that.
 	NeedsSubmission
-	// OldCoordinator means that a coordinator of the cluster cannot store spot checks.
-	OldCoordinator
 	// Crashes means that the job's runs fail. Status.Why quotes one.
 	Crashes
 	// CheckLimit means that the job has had jobchange.MaxChecksPerDay.
@@ -301,8 +299,6 @@ func (j *judge) order(reason registry.SpotCheckReason, targets []jobchange.Targe
 	isPeriodic := reason == registry.SpotCheckForInterval
 	isLimited := !isPeriodic && reason != registry.SpotCheckForReport
 	switch {
-	case !j.view.CanStore(registry.FeatureSpotChecks):
-		j.Obstacle = OldCoordinator
 	case last.Outcome == registry.SpotCheckCancelled && last.Reason == reason && isLimited:
 		j.Obstacle = NeedsSubmission
 	case hasFailed && j.Now.Before(findRetryTime(last)):

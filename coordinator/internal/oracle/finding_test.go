@@ -42,9 +42,6 @@ func (o *oracle) dismissOne() string {
 	}
 	sweep := pick(o, listed...).Matrix
 	isDismissed, err := o.Leader.Dismiss(o.T.Context(), sweep.ID, "operator")
-	if !o.Replica.View().CanStore(registry.FeatureGrownRuns) {
-		return ""
-	}
 	o.Must(err)
 	if !isDismissed {
 		o.reject(9, "%s is listed, but cannot be dismissed", sweep.Name)
@@ -363,7 +360,7 @@ func (o *oracle) checkQuietNight() string {
 	o.remeasureOutdated()
 	o.work(untilAtRest)
 	view := o.Replica.View()
-	if len(view.Inventory.Increases) > increases || !view.CanStore(registry.FeatureGrownRuns) {
+	if len(view.Inventory.Increases) > increases {
 		return ""
 	}
 	for _, reply := range o.StartRemeasure(coordinator.SubmitRequest{}) {

@@ -3,7 +3,6 @@ package oracle
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -14,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func dismiss(r *toyfleet.Rig, id proto.MatrixID) {
@@ -300,19 +298,6 @@ func TestAnOriginLimitsTheRequest(t *testing.T) {
 			t.Errorf("for %s, %+v was started", want.origin, started)
 		}
 	}
-}
-
-func TestSweepsComeBackBesideAnOldCoordinator(t *testing.T) {
-	r := toyfleet.NewToyRig(t, sim.Driver)
-	r.Must(r.SetMember("old", toyfleet.LastReleaseFormat))
-	id := r.SweepToy(toyfleet.Proteins)
-	r.Upgrade(toyfleet.NextDriver)
-	_, err := r.Leader.Dismiss(t.Context(), id, "")
-	if !strings.Contains(fmt.Sprint(err), registry.ErrOldMember.Error()) {
-		t.Errorf("a dismissal gives %v", err)
-	}
-	r.Night()
-	r.WantBehind("")
 }
 
 func TestAnotherTeamsRunUnderANewTorchVouchesForNothing(t *testing.T) {

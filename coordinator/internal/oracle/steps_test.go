@@ -364,8 +364,7 @@ func (o *oracle) takeBackWrongSweep() string {
 		isFinished := len(new(registry.Tally).InWork(o.Replica.View(), o.Replica.View().Sweeps[id])) == 0
 		isTakenBack = o.retract(sweep, len(sweep.Cells)) && isFinished
 	}
-	// Until all coordinators are upgraded, check runs stay.
-	if isTakenBack && isAlone && o.Replica.View().CanStore(registry.FeatureTakeBack) {
+	if isTakenBack && isAlone {
 		o.takeBackRunsSince(began)
 	}
 	return ""

@@ -263,7 +263,7 @@ func (o *oracle) changeLeader() string {
 func (o *oracle) addOldCoordinator() string {
 	o.disturb()
 	o.Must(o.SetMember("old", toyfleet.LastReleaseFormat))
-	return "a coordinator of release 0.11.0 joins"
+	return "a coordinator of the last release joins"
 }
 
 // calmDown ends all trouble, and makes the GPUs of each driver alike. The job stays as it is.

@@ -19,7 +19,7 @@ import (
 // currentShared returns the formula for several drivers, and the group whose pieces it has.
 func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	groups := b.openGroups(q.Groups)
-	a, base = b.merge(groups, q.Drivers, b.View.CanStore(registry.FeatureCutPieces))
+	a, base = b.merge(groups, q.Drivers, true)
 	if len(a.Set) == 0 {
 		return a, base
 	}
@@ -37,7 +37,7 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	}
 	key := registry.AllDriversKey(a.Set[0])
 	stored, due := b.number(key, q.OnlyTorch, a.Set)
-	if q.All && (b.View.CanStore(registry.FeatureRevisions) || b.hasStored(key)) {
+	if q.All {
 		a.Set = stored
 		a.Due = due
 	} else if stored[0].Revision > 0 {
@@ -47,10 +47,6 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	}
 	return a, base
 }
-
-// hasStored reports whether a formula has stored revisions. A pin by raft index finds only those, so it must then wait
-// for one, even while the leader can store none because a member has not announced its version.
-func (b Book) hasStored(key registry.GroupKey) bool { return len(b.View.Served[key]) > 0 }
 
 // merge returns a formula that holds under each driver, and the group whose pieces it has.
 func (b Book) merge(groups []*lift.Group, drivers []string, mayCut bool) (Answer, registry.GroupKey) {

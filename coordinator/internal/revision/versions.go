@@ -74,7 +74,7 @@ func (b Book) currentByName(q Query) (a Answer, base registry.GroupKey) {
 	if drivers == nil {
 		drivers = []string{groups[0].Group().Driver}
 	}
-	a, base = b.merge(groups, drivers, b.View.CanStore(registry.FeatureCutPieces))
+	a, base = b.merge(groups, drivers, true)
 	if len(a.Set) == 0 && q.Drivers == nil { // no version has a cap yet
 		base = slices.MaxFunc(groups, func(x, y *lift.Group) int {
 			return cmp.Compare(x.Index, y.Index)
@@ -104,7 +104,7 @@ func (b Book) numberByName(q Query, a Answer) Answer {
 	numbered, due := b.number(key, q.OnlyTorch, a.Set)
 	isStored := !q.SomeVersions && (q.All || q.Drivers == nil)
 	switch {
-	case isStored && (b.View.CanStore(registry.FeatureRevisionsByName) || b.hasStored(key)):
+	case isStored:
 		a.Set = numbered
 		a.Due = a.Due || due
 	case b.isPinnedBy(q, numbered):
@@ -176,9 +176,6 @@ func hasDrivers(stored *registry.CoefficientSet, q Query, like proto.Coefficient
 
 // dueByName returns the revisions that the name of a job needs. job has its groups under all drivers.
 func (b Book) dueByName(job []registry.GroupKey, drivers []string) (due []registry.Revision) {
-	if !b.View.CanStore(registry.FeatureRevisionsByName) {
-		return nil
-	}
 	queries := lists.Map(b.Jobs(job, false), func(groups []registry.GroupKey) Query { return Query{Groups: groups} })
 	parts := b.Parts(job)
 	for _, torch := range slices.Sorted(maps.Keys(parts)) {

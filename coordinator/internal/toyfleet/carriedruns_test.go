@@ -30,15 +30,8 @@ func (r *Rig) countCarried() (count int) {
 	return count
 }
 
-func TestRunsAreCarriedOnceEveryCoordinatorIsUpgraded(t *testing.T) {
+func TestCarriedRunsSurviveARestore(t *testing.T) {
 	r, matrix := newGrownRig(t, "seq_len: [64, 68]")
-	r.Must(r.SetMember("old", 9))
-	r.cancelAfterOneRun(matrix)
-	if count := r.countCarried(); count > 0 {
-		t.Fatalf("%d runs were carried, which release 0.10.0 cannot read", count)
-	}
-
-	r.Must(r.SetMember("old", registry.NewestCommandVersion()))
 	r.cancelAfterOneRun(matrix)
 	var snapshot bytes.Buffer
 	r.Must(r.Replica.View().WriteSnapshot(&snapshot))

@@ -51,8 +51,8 @@ func (r *Rig) GrowAndShow(length int) {
 	r.RestLong()
 }
 
-// LastReleaseFormat is the newest raft format of release 0.11.0.
-const LastReleaseFormat = 10
+// LastReleaseFormat is the newest raft format of the last release.
+const LastReleaseFormat = registry.OldestPeerFormat
 
 func (r *Rig) SetMember(id string, version int) error {
 	member := registry.Member{ID: id, API: "http://" + id, CommandVersion: version}

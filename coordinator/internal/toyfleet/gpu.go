@@ -38,8 +38,8 @@ type GPU struct {
 	Model string
 	// host replaces the name that is made of its id.
 	host string
-	// An old agent takes no checks and hears no orders. A deaf one is new, but hears nothing either.
-	Offline, old, deaf, crashes bool
+	// A deaf agent hears no orders.
+	Offline, deaf, crashes bool
 	// An agent without a baseline is one of release 0.6.0.
 	NoBaseline bool
 	// HidesContext makes its runs like those of a command, which do not show the context before the first tensor.
@@ -59,12 +59,12 @@ type GPU struct {
 
 func (g *GPU) Info() proto.AgentInfo {
 	var baseline proto.Baseline
-	if !g.old && !g.NoBaseline {
+	if !g.NoBaseline {
 		baseline = g.Baseline()
 	}
 	host := cmp.Or(g.host, "host-"+string(g.ID))
 	info := proto.AgentInfo{ID: g.ID, Baseline: baseline, Origin: proto.OriginSimulated, Host: host,
-		State: proto.AgentIdle, TakesChecks: !g.old, FindsSteps: !g.FindsNoSteps,
+		State: proto.AgentIdle, TakesChecks: true, FindsSteps: !g.FindsNoSteps,
 		QuotaKinds: proto.QuotaKinds(), Card: proto.Card{UUID: string(g.ID), Total: g.Total()},
 		Stack: proto.Stack{GPU: cmp.Or(g.Model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA,
 			Torch: g.Torch(), Transformers: sim.Transformers}}

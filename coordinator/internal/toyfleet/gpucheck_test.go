@@ -262,13 +262,10 @@ func TestEveryCheckEnds(t *testing.T) {
 	r.want(r.GPUs[0], proto.GPUUnknown, "submit a matrix")
 	r.Sweep("")
 	good := r.GPUs[0]
-	old := r.GPUs[1]
 	gone := r.GPUs[2]
 	changed := r.GPUs[3]
-	old.old = true
 	r.StartCheck()
 	r.Step()
-	r.want(old, proto.GPUUnknown, "older than 0.6.0")
 	gone.Offline = true
 	changed.Driver = NextDriver
 	for range 5 { // a new leader at each run
@@ -295,26 +292,9 @@ func TestEveryCheckEnds(t *testing.T) {
 	}
 }
 
-// An old agent does not hear that it is set aside, so ignoring its results would keep it running one task for ever.
-func TestAnOldAgentOnAnOddGPUFinishesASweepAlone(t *testing.T) {
-	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
-	r.GPUs[0].old = true
-	r.GPUs[0].Odd.ECC = proto.GiB
-	r.Step()
-	r.GPUs[1].Offline = true
-	r.GPUs[2].Offline = true
-	r.wantState(r.Sweep(""), registry.SweepSettled)
-	r.GPUs[1].Offline = false
-	r.Settle()
-	if got := r.answers(sim.Driver); !strings.Contains(got, "card "+sim.Total.InMiB()) {
-		t.Errorf("its results were not replaced:\n%s", got)
-	}
-}
-
 func TestAllDriversRestsOnTheInventory(t *testing.T) {
 	r := NewRig(t, NewCardMemory(), sim.Driver, NextDriver)
 	upgraded := r.GPUs[1]
-	r.Must(r.SetMember("old", 4))
 	r.Sweep("")
 	high := r.answers(NextDriver)
 	low := r.answers(sim.Driver)
@@ -326,12 +306,11 @@ func TestAllDriversRestsOnTheInventory(t *testing.T) {
 		}
 	}
 	beforeUpgrade := r.Replica.View()
-	err := r.Leader.CheckGPUs(t.Context(), []proto.AgentID{upgraded.ID})
-	if !errors.Is(err, registry.ErrOldMember) || len(beforeUpgrade.Inventory.GPUs) > 0 {
-		t.Fatalf("beside an old coordinator: %v, %v", err, beforeUpgrade.Inventory)
-	}
+	beforeUpgrade.Inventory = registry.New().View().Inventory // releases before 0.6.0 stored none
 	upgraded.Offline = true
-	r.Must(r.SetMember("old", registry.NewestCommandVersion()))
+	r.Replica.Wipe()
+	r.Must(r.Replica.Restore(beforeUpgrade))
+	r.Elect()
 	wantAll(high, "after an upgrade while the GPU is offline")
 
 	forget := func() {
@@ -366,7 +345,7 @@ func TestAllDriversRestsOnTheInventory(t *testing.T) {
 	r.Must(r.Replica.Restore(beforeUpgrade))
 	wantAll(high, "after a backup without an inventory was restored")
 
-	_, err = r.Leader.Forget(t.Context(), []proto.AgentID{r.GPUs[0].ID})
+	_, err := r.Leader.Forget(t.Context(), []proto.AgentID{r.GPUs[0].ID})
 	if !errors.As(err, new(*coordinator.RefusedError)) {
 		t.Errorf("forgetting an online GPU: %v", err)
 	}

@@ -15,9 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// formatBeforeHabits is that of release 0.13.0.
-const formatBeforeHabits = 12
-
 var habitMatrix = Matrix{Name: "a", Axes: "seq_len: [32, 48], batch: [1, 2]", Search: "certify: none, checks: 4"}
 
 // listWarningsAt returns those of the quota and of the formula at a length.
@@ -134,18 +131,6 @@ func TestTasksNameTheLeftoversUntilTheyAreRetracted(t *testing.T) {
 	}
 }
 
-func TestACellWithLeftoversFailsWhileTheyCannotBeStored(t *testing.T) {
-	t.Parallel()
-	r := NewToyRig(t, sim.Driver)
-	r.Must(r.SetMember("old", formatBeforeHabits))
-	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Habits.Leftovers = []string{"last.pt"} }
-	id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: 32"})
-	report, _ := r.Replica.View().Report(id)
-	if cell := report.Cells[0]; cell.State != proto.CellFailed || !strings.Contains(cell.Reason, "last.pt") {
-		t.Errorf("the cell is %s: %s", cell.State, cell.Reason)
-	}
-}
-
 // padWithDigests makes the job pad its sizes, and gives its runs a digest of their allocations.
 func padWithDigests(r *Rig, pad padding) *Rig {
 	r.Toy.Shape = pad
@@ -208,7 +193,12 @@ func TestEqualPeaksAndOlderSweepsKeepTheirTrust(t *testing.T) {
 		result.Evidence.Allocations = string(task.CellID)
 	}
 	older := padWithDigests(NewToyRig(t, sim.Driver), toOneSize)
-	older.Must(older.SetMember("old", formatBeforeHabits))
+	older.Replica.Failing(func(_ int, cmd registry.Command) error {
+		if cmd.AddSweep != nil {
+			cmd.AddSweep.ComparesSizes = false // as releases up to 0.13.0 stored it
+		}
+		return nil
+	})
 	for _, r := range []*Rig{equalPeaks, older} {
 		r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "certify: none"})
 		r.WantTrusted("after the sweep", LengthsBetween(32, 48, 8))

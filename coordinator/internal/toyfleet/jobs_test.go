@@ -1,7 +1,6 @@
 package toyfleet
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/proto"
@@ -95,7 +93,6 @@ func TestChangedJobs(t *testing.T) {
 		"the daily limit holds":                          testDailyLimit,
 		"an interval finds new weights":                  testInterval,
 		"results of 0.7.0 get their digests in silence":  testUpgrade,
-		"a cluster with an older coordinator sweeps on":  testMixedCoordinators,
 		"a variable that was ignored is measured again":  testIgnoredVariable,
 		"a removed job is forgotten, by the agents, too": testRemovedJob,
 	} {
@@ -305,31 +302,6 @@ func testUpgrade(t *testing.T, memory *CardMemory) {
 	if a := r.QuotaOf(64); a.Reserve < small+proto.GiB || len(a.NotCoveredGPUs) != 1 {
 		t.Errorf("beside an agent of 0.7.0, the reserve is %s: %q", a.Reserve, a.NotCovered())
 	}
-}
-
-func testMixedCoordinators(t *testing.T, memory *CardMemory) {
-	r := NewRig(t, memory, SameDriver(2)...)
-	setVersion := func(version int) {
-		member := registry.Member{ID: "b", API: "http://b", CommandVersion: version}
-		r.Must(r.Propose(registry.Command{SetMember: &registry.SetMember{Member: member}}))
-	}
-	setVersion(6)
-	r.Install(SmallScript)
-	r.Sweep(WithPolicy)
-	small := r.QuotaOf(64).Reserve
-	r.Must(r.Replica.View().ReadableByMembers())
-	source := "apiVersion: oomfleet/v1\nname: b\nworkload: {name: esmfold}\naxes: {seq_len: 64}\n" +
-		"rollout: {on: new-stack, spot_check: 1d}"
-	_, err := r.Leader.Submit(t.Context(), coordinator.SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	if !errors.Is(err, registry.ErrOldMember) {
-		t.Errorf("a policy with an interval: %v", err)
-	}
-	setVersion(registry.NewestCommandVersion())
-	r.RestLong()
-	r.wantCovered("after the upgrade", small)
-	r.Install(LargeScript)
-	r.RestLong()
-	r.wantLarger(small)
 }
 
 func testIgnoredVariable(t *testing.T, memory *CardMemory) {

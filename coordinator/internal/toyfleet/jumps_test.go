@@ -64,17 +64,6 @@ func TestAJumpIsLocated(t *testing.T) {
 	jumpCase{Jump{Falls, 64}, "seq_len: [40, 56, 80]", LengthsBetween(40, 80, 1), []string{"64-65 at 1-1"}, 8}.run(t)
 }
 
-func TestJumpsWaitForTheLastOldCoordinator(t *testing.T) {
-	t.Parallel()
-	r := NewJumpRig(t, Jump{Falls, 64})
-	r.Must(r.SetMember("old", LastReleaseFormat))
-	id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 56, 80]", Search: "certify: none"})
-	if found := r.DescribeJumps(id); len(found) > 0 {
-		t.Errorf("the memory model has the jumps %q", found)
-	}
-	r.WantTrusted("during the upgrade", LengthsBetween(40, 80, 1))
-}
-
 func TestTheLargestLengthEndsBeforeAFallThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	r := NewJumpRig(t, Jump{Falls, 64})

@@ -78,7 +78,6 @@ func TestNoRunIsForgotten(t *testing.T) {
 		"a report of a size without an answer is measured":   testReportWithoutAnswer,
 		"a finding cites no run from before the report":      testFindingCitesNoOlderRun,
 		"the next job is told until its cap has risen":       testNextJobIsTold,
-		"reports wait for a coordinator of 0.9.0":            testReportsWaitForUpgrade,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, memory) })
 	}
@@ -360,17 +359,4 @@ func testNextJobIsTold(t *testing.T, memory *CardMemory) {
 	if notes := listNotes(65); notes != nil {
 		t.Errorf("with its new cap it gets the notes %q", notes)
 	}
-}
-
-func testReportsWaitForUpgrade(t *testing.T, memory *CardMemory) {
-	r := NewRig(t, memory, SameDriver(1)...)
-	r.Must(r.SetMember("b", 8))
-	r.sweepJobThatMissesAt(65)
-	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
-	r.RestLong()
-	r.wantReported("until all coordinators are upgraded")
-	r.Must(r.Replica.View().ReadableByMembers())
-	r.Must(r.SetMember("b", registry.NewestCommandVersion()))
-	r.RestLong()
-	r.wantReserve(65, largeReserve)
 }

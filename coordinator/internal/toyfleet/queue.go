@@ -57,7 +57,7 @@ func (r *Rig) Agents(context.Context) (online []proto.AgentInfo, _ error) {
 
 func (r *Rig) Tell(_ context.Context, pool proto.Pool, c proto.Control) error {
 	for _, g := range r.GPUs {
-		hears := !g.Offline && !g.old && !g.deaf
+		hears := !g.Offline && !g.deaf
 		if !hears || g.Info().Stack.Pool(proto.OriginSimulated) != pool {
 			continue
 		}

@@ -154,7 +154,7 @@ func TestAFormulaThatIsNotStoredYetIsRightAndHasNoNumber(t *testing.T) {
 	stored := r.allDrivers(0, 0).Set
 	view := r.Replica.View()
 	view.Served = before
-	old := map[string]registry.Member{"a": {ID: "a", CommandVersion: 5}}
+	old := map[string]registry.Member{"a": {ID: "a", CommandVersion: LastReleaseFormat}}
 	for _, view.Members = range []map[string]registry.Member{nil, old} {
 		book := revision.Open(view, nil)
 		for _, q := range FormulaQueries(book) {

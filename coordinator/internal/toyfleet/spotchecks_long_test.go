@@ -100,7 +100,6 @@ func TestSpotChecks(t *testing.T) {
 		"results of 0.8.0 agents are recorded again":          testResultsOfOlderRules,
 		"an answer notes how long an agent has been stopped":  testStoppedAgents,
 		"answers come from the torch in use after a rollback": testTorchRollback,
-		"checks wait for a coordinator of 0.8.0":              testOlderCoordinator,
 		"a GPU can be checked during a spot check":            testGPUCheckDuringSpotCheck,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, memory) })
@@ -449,29 +448,6 @@ func testTorchRollback(t *testing.T, memory *CardMemory) {
 	r.RestLong()
 	if after := answers(); !maps.Equal(after, before) {
 		t.Errorf("the caps were %v, and are %v after the trial", before, after)
-	}
-}
-
-func testOlderCoordinator(t *testing.T, memory *CardMemory) {
-	r := NewRig(t, memory, SameDriver(1)...)
-	r.Must(r.SetMember("b", 7))
-	r.Install(SmallScript)
-	r.SubmitPolicy(threeLengths, Uncertified)
-	r.Settle()
-	r.Install(LargeScript)
-	r.RestLong()
-	r.wantWarning(64, "(job.py)")
-	r.wantFinding("until all coordinators are upgraded")
-	r.SubmitPolicy(threeLengths, Uncertified)
-	r.RestLong()
-	r.wantWarning(64, "")
-	r.Install(SmallScript + "# written anew")
-	r.RestLong()
-	r.Must(r.Replica.View().ReadableByMembers())
-	r.Must(r.SetMember("b", registry.NewestCommandVersion()))
-	r.follow(AtLengths(64, 66, 68)...)
-	if reserve := r.QuotaOf(64).Reserve; reserve > largeReserve {
-		t.Errorf("after the upgrade the reserve is still %s", reserve)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // updatedPair is two GPUs after a firmware update, with a policy and the sweep that measured the update.
@@ -144,20 +143,4 @@ func TestOfflineGPUsAreForgottenOnlyOnRequest(t *testing.T) {
 	wantGPUs(1)
 	r.Elect()
 	wantGPUs(1)
-}
-
-func TestStandingsWaitForTheLastOldCoordinator(t *testing.T) {
-	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
-	updateFirmware(r.GPUs[0])
-	r.Must(r.SetMember("old", 6))
-	r.Sweep("")
-	stored := func() registry.Sighting { return r.Replica.View().Inventory.GPUs[r.GPUs[0].ID].Sighting }
-	if !r.Verdict(r.GPUs[0]).SetAside || stored().Standing != "" || !stored().FirstSeen.IsZero() {
-		t.Fatalf("beside an old coordinator: %+v, stored as %+v", r.Verdict(r.GPUs[0]), stored())
-	}
-	r.Must(r.SetMember("old", registry.NewestCommandVersion()))
-	r.Settle()
-	if stored().Standing != registry.StandingSetAside {
-		t.Errorf("after its upgrade: %+v", stored())
-	}
 }

@@ -301,33 +301,6 @@ func TestRemovingARepeatedSweepWithAnInheritedCheckRun(t *testing.T) {
 	}
 }
 
-// While one coordinator is old, nothing that it could not read or would apply differently is written.
-func TestTakingBackBesideAnOldCoordinator(t *testing.T) {
-	r := NewRig(t, NewCardMemory(), sim.Driver)
-	announce := func(version int) {
-		member := registry.Member{ID: "c", API: "https://c", CommandVersion: version}
-		r.Must(r.Propose(registry.Command{SetMember: &registry.SetMember{Member: member}}))
-	}
-	announce(5)
-	lender, user := r.takeBackSweep("lender", takeBackPlain, false), r.takeBackSweep("user", takeBackSplit, false)
-	_, err := r.Leader.Retract(t.Context(), coordinator.RetractRequest{Sweep: lender, Remove: true})
-	if err == nil || !strings.Contains(err.Error(), "upgrade") {
-		t.Errorf("removing recordings that are in use: %v", err)
-	}
-	r.takeBackRemove(r.takeBackSweep("user", takeBackSplit, true))
-	r.takeBackHeal()
-	r.takeBackWant(user, proto.CellCertified)
-	var file bytes.Buffer
-	r.Must(r.Replica.View().WriteSnapshot(&file))
-	if header, _, _ := strings.Cut(file.String(), "\n"); !strings.Contains(header, `"version":5`) {
-		t.Errorf("the old coordinator cannot read the snapshot: %s", header)
-	}
-	announce(6)
-	kept := r.takeBackKeeps(64, takeBackConf)
-	r.takeBackRemove(lender)
-	kept("after the upgrade")
-}
-
 func TestPreviewsNameTheAmountsThatChange(t *testing.T) {
 	r := NewRig(t, NewCardMemory(), sim.Driver, NextDriver)
 	id := r.takeBackSweep("plain", takeBackPlain, false)

@@ -140,7 +140,7 @@ func TestListingSomeOfManyVariablesDoesNotHideTheRest(t *testing.T) {
 func TestACredentialIsNoDoubtEvenBesideAnOlderCoordinator(t *testing.T) {
 	t.Parallel()
 	token := proto.WithheldVariable{Name: "HF_TOKEN", Private: true, Credential: true}
-	for _, format := range []int{formatBeforeHabits + 1, registry.NewestCommandVersion()} {
+	for _, format := range []int{LastReleaseFormat, registry.NewestCommandVersion()} {
 		r := lookUp(NewToyRig(t, sim.Driver), map[proto.WithheldVariable]int{token: 1})
 		r.Must(r.SetMember("other", format))
 		r.SweepToy(plainMatrix)
@@ -151,7 +151,7 @@ func TestACredentialIsNoDoubtEvenBesideAnOlderCoordinator(t *testing.T) {
 func TestTheListOfVariablesWaitsForAllCoordinators(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)
-	r.Must(r.SetMember("old", formatBeforeHabits+1))
+	r.Must(r.SetMember("old", LastReleaseFormat))
 	if _, err := r.Leader.Submit(t.Context(), ignoring(plainMatrix, "DTYPE")); !errors.Is(err, registry.ErrOldMember) {
 		t.Errorf("got %v", err)
 	}

@@ -39,12 +39,6 @@ func adviseOnChangedFiles(job proto.Workload, files proto.Habits) string {
 	return "in the agents' command, give the job {scratch} as the folder for its checkpoints, results and caches"
 }
 
-// FailedByOutput says why a cell of such a job fails while an older coordinator is left.
-func FailedByOutput(files proto.Habits) string {
-	return describeChangedFiles(files) + "; rely on none of its answers: upgrade all coordinators, " +
-		"and submit its matrix again to see how to mend the job"
-}
-
 func describeChangedFiles(files proto.Habits) string {
 	var deeds []string
 	if len(files.Removed) > 0 {

@@ -56,8 +56,6 @@ func WhyNotRunning(a proto.AgentInfo) string {
 	switch {
 	case a.ID == "":
 		return agentWentOffline
-	case !a.TakesChecks:
-		return agentIs + "older than 0.6.0, so upgrade it"
 	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || isSetAside:
 		return ""
 	}

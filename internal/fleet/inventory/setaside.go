@@ -42,10 +42,9 @@ func (vs Verdicts) canStandIn(a proto.AgentInfo) bool {
 	return vs[a.ID] != nil && !vs[a.ID].standsBack() && (a.State == proto.AgentIdle || a.State == proto.AgentBusy)
 }
 
-// mustStop reports whether an agent is set aside even if no other can do the work. An agent before 0.6.0 never
-// is: it does not hear the order, and would run the same task for ever while its results are ignored.
+// mustStop reports whether an agent is set aside even if no other can do the work.
 func (vs Verdicts) mustStop(a proto.AgentInfo) bool {
-	return vs[a.ID] != nil && vs[a.ID].misleads() && a.TakesChecks
+	return vs[a.ID] != nil && vs[a.ID].misleads()
 }
 
 // SetAside returns the online agents that must leave the work queue to others.

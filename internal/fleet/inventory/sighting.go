@@ -17,24 +17,19 @@ const baselineNoise = tolerance / 2
 type observer struct {
 	gpus     map[proto.AgentID]*registry.GPU
 	verdicts func() Verdicts
-	// These are false while one of the coordinators is too old to store those fields.
-	storesBaselines, storesStandings, storesStopped bool
 }
 
 func newObserver(v registry.View) observer {
 	return observer{
-		gpus:            v.Inventory.GPUs,
-		verdicts:        sync.OnceValue(func() Verdicts { return Judge(v) }),
-		storesBaselines: v.CanStore(registry.FeatureBaselines),
-		storesStandings: v.CanStore(registry.FeatureGPUStandings),
-		storesStopped:   v.CanStore(registry.FeatureStoppedAgents),
+		gpus:     v.Inventory.GPUs,
+		verdicts: sync.OnceValue(func() Verdicts { return Judge(v) }),
 	}
 }
 
 // signOff returns the entry of an agent that has ended in good order.
 func (o observer) signOff(a proto.AgentInfo) registry.Sighting {
 	s := o.sight(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
-	s.Stopped = o.storesStopped && a.MeantToRun
+	s.Stopped = a.MeantToRun
 	return s
 }
 
@@ -49,15 +44,10 @@ func (o observer) sight(a proto.AgentInfo, online bool, at time.Time) registry.S
 		Online: online,
 		Seen:   at,
 	}
-	if !o.storesBaselines {
-		return s
-	}
-	s.Announced = o.storesStandings && a.Baseline.Context > 0
+	s.Announced = a.Baseline.Context > 0
 	known := o.gpus[a.ID]
 	if known == nil || known.Stack.GPU != s.Stack.GPU {
-		if o.storesStandings {
-			s.FirstSeen = at
-		}
+		s.FirstSeen = at
 		return withBaseline(s, a.Baseline)
 	}
 	s = withBaseline(withPast(s, known.Sighting), a.Baseline)
@@ -165,7 +155,7 @@ func (m *Verdict) boundaryDifference() proto.GPUDifference {
 func BaselineFromRun(v registry.View, r proto.Result, now time.Time) (registry.Sighting, bool) {
 	gpu := v.Inventory.GPUs[r.Agent]
 	record := v.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
-	if gpu == nil || record == nil || !v.CanStore(registry.FeatureBaselines) {
+	if gpu == nil || record == nil {
 		return registry.Sighting{}, false
 	}
 	ranOnItAsItIs := gpu.Stack == r.Stack && gpu.Card == r.Card

@@ -37,8 +37,6 @@ type heartbeat struct {
 	// sentUnixMS is the agent's clock when it sent it, and heard the leader's when it first read it.
 	sentUnixMS int64
 	heard      time.Time
-	// signsOff is false for an agent before 0.6.0, whose orderly exit cannot be told from a crash.
-	signsOff bool
 }
 
 // Changes returns what the inventory lacks, given the agents that are online and those that have lately signed off.
@@ -87,7 +85,7 @@ func (t *Tracker) noteHeartbeats(gpus map[proto.AgentID]*registry.GPU, online []
 		// The queue lists a dead agent's last announcement for a while, and again after an outage.
 		isRepeated := a.SeenUnixMS != 0 && a.SeenUnixMS == t.last[a.ID].sentUnixMS
 		if !isRepeated {
-			t.last[a.ID] = heartbeat{sentUnixMS: a.SeenUnixMS, heard: now, signsOff: a.TakesChecks}
+			t.last[a.ID] = heartbeat{sentUnixMS: a.SeenUnixMS, heard: now}
 		}
 	}
 }
@@ -96,10 +94,10 @@ func (t *Tracker) noteHeartbeats(gpus map[proto.AgentID]*registry.GPU, online []
 func (t *Tracker) vanished(s registry.Sighting, restored, now time.Time) registry.Sighting {
 	beat, known := t.last[s.ID]
 	if !known { // it went while there was no leader to see it
-		beat = heartbeat{heard: lastOnline(s, restored, now), signsOff: true}
+		beat = heartbeat{heard: lastOnline(s, restored, now)}
 	}
 	s.Online = false
-	s.Missing = beat.signsOff
+	s.Missing = true
 	s.Seen = beat.heard
 	return s
 }

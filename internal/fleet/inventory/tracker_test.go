@@ -42,7 +42,6 @@ func agentsOf(origin proto.Origin, driver string, from, to int) (agents []proto.
 
 func TestOnlyChangesAreWritten(t *testing.T) {
 	l, online := newLeader(), agentsOf(proto.OriginMeasured, "580", 0, 4)
-	online[3].TakesChecks = false
 	for i := range 5 {
 		online[0].State, online[0].SeenUnixMS, online[0].PID = choose(i%2 == 0, proto.AgentBusy, proto.AgentIdle), int64(i), i
 		l.audit(online, nil)
@@ -57,8 +56,9 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	for _, a := range List(l.machine.View(), online[:1], nil, l.now)[1:] {
 		got = append(got, fmt.Sprint(a.State, " ", a.Missing, " ", time.UnixMilli(a.SeenUnixMS).Sub(lastSeen)))
 	}
-	// One signed off, one vanished, and an old one cannot be told from either.
-	if want := "offline false 1s, offline true 0s, offline false 0s"; l.entries != 2 || strings.Join(got, ", ") != want {
+	// One signed off, and two vanished.
+	const want = "offline false 1s, offline true 0s, offline true 0s"
+	if l.entries != 2 || strings.Join(got, ", ") != want {
 		t.Errorf("%d entries, and %q; want 2, and %q", l.entries, got, want)
 	}
 	if gpus := l.audit(online, nil); gpus[idOf(2)].Missing || !gpus[idOf(2)].Online {

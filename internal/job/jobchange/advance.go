@@ -104,7 +104,7 @@ func compareCells(v registry.View, check *registry.SpotCheck) findings {
 	for _, r := range records {
 		found.countRuns(r)
 		old := v.Records.Get(registry.Key{Origin: check.Origin, Cell: r.Recheck.Of})
-		verdict, why := compareCell(r, old, rulesOf(v, check, anyVaries))
+		verdict, why := compareCell(r, old, rules{check.Reason, check.Margin, anyVaries})
 		switch verdict {
 		case same:
 			found.addSame(v.Jobs.Known[check.Job], r, old)

@@ -41,16 +41,10 @@ func EntryOf(v registry.View, a proto.AgentInfo) *registry.AgentJobs {
 			state.Revision = 0
 			state.Changed = trimChanged(state.Changed)
 			noteState(entry, old, job, state)
-			if a.WatchRules == 0 && IsAmbiguousTo080(job, state.Copy) {
-				delete(entry.States, id)
-			}
 		}
 	}
 	if len(entry.States) == 0 {
 		entry.States = nil // as it is when read from the raft log
-	}
-	if !v.CanStore(registry.FeatureAgentCopies) {
-		entry.Copies = nil
 	}
 	return entry
 }

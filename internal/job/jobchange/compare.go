@@ -40,12 +40,6 @@ type rules struct {
 	margin proto.Bytes
 	// knownToVary says that runs of the job have differed from each other.
 	knownToVary bool
-	// losesRuns says that a coordinator is too old for higher runs to be added to the old cell.
-	losesRuns bool
-}
-
-func rulesOf(v registry.View, check *registry.SpotCheck, anyVaries bool) rules {
-	return rules{check.Reason, check.Margin, anyVaries, !v.CanStore(registry.FeatureHigherRuns)}
 }
 
 // compareCell holds a cell of a spot check against the old one, which may be nil. It explains a difference or a
@@ -196,10 +190,6 @@ func (c comparison) decide() verdict {
 func (c comparison) hasOutgrown() bool {
 	before := slices.Max(lists.Map(c.before, sample.peakAllocated))
 	growth := slices.Max(lists.Map(c.now, sample.peakAllocated)) - before
-	if c.losesRuns {
-		reserved := func(samples []sample) proto.Bytes { return slices.Max(lists.Map(samples, sample.peakReserved)) }
-		return growth > 0 || reserved(c.now) > reserved(c.before)
-	}
 	return c.reason == registry.SpotCheckForCopy && growth > max(editBytes, proto.Bytes(editShare*float64(before)))
 }
 

@@ -60,7 +60,7 @@ func Admit(v registry.View, w proto.Workload, r proto.Result, now time.Time) Adm
 	admitted := Admission{Copy: ran.ID}
 	before := known.Copies[at]
 	gainsRules := before.HasRun && !before.Parts.HasCurrentRules() && ran.Parts.HasCurrentRules()
-	if gainsRules && v.CanStore(registry.FeatureWatchedCopies) {
+	if gainsRules {
 		ran.WatchedSince = v.AppliedIndex + 1
 	}
 	isSame := ran.HasRun == before.HasRun && maps.Equal(ran.Parts, before.Parts)

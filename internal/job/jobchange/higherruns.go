@@ -10,9 +10,9 @@ import (
 
 // findHigherRuns returns the highest recording of a spot check's cell, if it exceeds all that the old cell has and can
 // be added to it. old may be nil.
-func findHigherRuns(v registry.View, r, old *registry.Record) []registry.Run {
+func findHigherRuns(r, old *registry.Record) []registry.Run {
 	hasRecording := old != nil && old.InForce() == old && old.Recording() != nil
-	if !hasRecording || FindExcess(r, old) == 0 || !v.CanStore(registry.FeatureHigherRuns) {
+	if !hasRecording || FindExcess(r, old) == 0 {
 		return nil
 	}
 	highest := findHighestRun(r, old)
@@ -78,7 +78,7 @@ func HandOver(v registry.View, check *registry.SpotCheck) (handed []registry.Con
 	for _, r := range listRecords(v, check) {
 		old := v.Records.Get(registry.Key{Origin: check.Origin, Cell: r.Recheck.Of})
 		heir := findHeir(v, check, r, old)
-		if higher := findHigherRuns(v, r, heir); higher != nil {
+		if higher := findHigherRuns(r, heir); higher != nil {
 			handed = append(handed, registry.Confirmation{Key: heir.Key, Alike: heir.Alike, Runs: higher})
 		}
 		mustStay = mustStay || (heir == nil && FindExcess(r, old) > 0)

@@ -1,0 +1,59 @@
+package raftnode
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Fault: a coordinator from before the last release is still running. Then: the new ones say so and write nothing
+// until it is stopped, and no further one starts.
+func TestNothingIsWrittenBesideACoordinatorThatIsTooOld(t *testing.T) {
+	t.Parallel()
+	const advice = "coordinator n3 runs a release older than 0.14.0"
+	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
+	for i := range cfgs {
+		cfgs[i].keep = hasty
+	}
+	cfgs[2].build = registry.OldestPeerFormat - 1
+	nodes := cluster(t, cfgs, nil)
+	old := nodes[2]
+	until(t, "a new coordinator leads, and names the old one", func() bool {
+		l := leader(t, nodes...)
+		if l == old {
+			l.Transfer(patient(t)) //nolint:errcheck // the next look tries again
+		}
+		return l != old && strings.Contains(l.trouble(), advice)
+	})
+	l := leader(t, nodes...)
+	if _, err := l.Propose(patient(t), sweep("a", 1)); !errors.Is(err, registry.ErrOldMember) {
+		t.Errorf("a write gives %v", err)
+	}
+	if err := CheckPeers(patient(t), cfgs[0]); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("a start gives %v", err)
+	}
+	if len(l.View().Sweeps) > 0 {
+		t.Error("the sweep was stored")
+	}
+
+	closeNode(t, old)
+	propose(t, leader(t, nodes[:2]...), sweep("a", 1))
+	until(t, "the trouble is over", func() bool { return l.trouble() == "" })
+	if err := CheckPeers(patient(t), cfgs[0]); err != nil {
+		t.Errorf("a start without the old one gives %v", err)
+	}
+}
+
+// Release 0.14.0 has the format's number in its hashes, and would report a member with any other as damaged.
+func TestHashesAreNotComparedWithThoseOf014(t *testing.T) {
+	t.Parallel()
+	text := must(json.Marshal(nodeStatus{Hash: "new"}))(t)
+	var theirs nodeStatus
+	err := json.Unmarshal([]byte(`{"state_hash":"old"}`), &theirs)
+	if err != nil || theirs.Hash != "" || strings.Contains(string(text), "state_hash") {
+		t.Errorf("this build sends %s, and reads %q (%v)", text, theirs.Hash, err)
+	}
+}
