@@ -57,7 +57,8 @@ func TestInputsThatAreMovedIntoScratchAreKept(t *testing.T) {
 		"from another file system": "cp -a inbox {scratch} && rm -r inbox",
 		"one in each run":          `set -- inbox/*; cp -p "$1" {scratch} && rm "$1"`,
 		"from there, and changed": `python3 -c 'import os, shutil, sys; ` +
-			`[(shutil.copy("inbox/" + name, sys.argv[1]), os.remove("inbox/" + name)) for name in ("one", "two")]' {scratch}`,
+			`[(shutil.copy("inbox/" + name, sys.argv[1]), os.remove("inbox/" + name)) ` +
+			`for name in ("one", "two")]' {scratch}`,
 	} {
 		t.Run(name, func(t *testing.T) { checkInputsAreKept(t, script) })
 	}

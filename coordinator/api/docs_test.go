@@ -173,7 +173,8 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 		"Recommendation": "applied_index age_seconds role origin domain reasons",
 		"Largest":        "applied_index age_seconds role at",
 		"Replicas":       "applied_index age_seconds role at", "SweepComparison": "applied_index age_seconds role basis",
-		"SweepReport": "applied_index age_seconds role origin", "Coefficients": "origin domain", "BoundaryEntry": "origin",
+		"SweepReport": "applied_index age_seconds role origin", "Coefficients": "origin domain",
+		"BoundaryEntry": "origin",
 	} {
 		for field := range strings.FieldsSeq(fields) {
 			if doc.Components.Schemas[schema].Properties[field] == nil {

@@ -44,7 +44,8 @@ func TestConsole(t *testing.T) {
 // brokenNumbers is a script that lists the numbers which are broken over two lines. Ids may be.
 const brokenNumbers = `(() => {
 	const broken = [], texts = document.createTreeWalker(document.querySelector("main"), NodeFilter.SHOW_TEXT);
-	while (texts.nextNode()) for (const m of texts.currentNode.data.matchAll(/(?<=^|[ (+])[0-9][0-9.*^BL]+(?=$|[ )])/g)) {
+	const number = /(?<=^|[ (+])[0-9][0-9.*^BL]+(?=$|[ )])/g;
+	while (texts.nextNode()) for (const m of texts.currentNode.data.matchAll(number)) {
 		const range = new Range();
 		range.setStart(texts.currentNode, m.index);
 		range.setEnd(texts.currentNode, m.index + m[0].length);
