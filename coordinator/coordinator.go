@@ -146,7 +146,7 @@ type Coordinator struct {
 	cfg      Config
 	registry Registry
 	queue    watchedQueue
-	parts
+	workers
 	retention retention
 	troubles  *troubles
 	panics    *recovery.Catcher
@@ -155,8 +155,8 @@ type Coordinator struct {
 	metrics   *metrics
 }
 
-// parts carry out what the leader's loop has planned.
-type parts struct {
+// workers carry out what the leader's loop has planned.
+type workers struct {
 	traces   Traces
 	dispatch *dispatch.Dispatcher
 	predict  *predict.Predictor
@@ -187,14 +187,15 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 		cfg: cfg.withDefaults(), registry: preparing{deps.Registry}, queue: watchedQueue{deps.Queue, trouble},
 		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)),
 	}
-	if err := errors.Join(metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()), c.makeParts(deps)); err != nil {
+	if err := errors.Join(metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()),
+		c.makeWorkers(deps)); err != nil {
 		return nil, fmt.Errorf("register coordinator metrics: %w", err)
 	}
 	return c, nil
 }
 
-// makeParts makes the parts. It fails where their metrics are registered already.
-func (c *Coordinator) makeParts(deps Deps) (err error) {
+// makeWorkers makes the workers. It fails where their metrics are registered already.
+func (c *Coordinator) makeWorkers(deps Deps) (err error) {
 	c.traces = deps.Traces
 	if c.metrics, err = newMetrics(deps.Metrics); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -38,7 +39,8 @@ func FuzzImport(f *testing.F) {
 		set := registry.CoefficientSet{Key: registry.KeyOf(c), Models: []proto.Coefficients{c}, Revision: 1}
 		view := registry.View{Coefficients: map[registry.GroupKey]*registry.CoefficientSet{set.Key: &set}}
 		for _, at := range [][2]int{{c.Domain.SeqLen[0], c.Domain.Batch[0]}, {c.Domain.SeqLen[1], c.Domain.Batch[1]}} {
-			q := quota.Question{Subject: quota.Subject{Workload: c.Group.Workload.Name, Params: c.Group.Workload.Params, ChunkSize: c.Group.ChunkSize, Env: c.Group.Env},
+			q := answer.Question{Subject: answer.Subject{Workload: c.Group.Workload.Name,
+				Params: c.Group.Workload.Params, ChunkSize: c.Group.ChunkSize, Env: c.Group.Env},
 				SeqLen: at[0], Batch: at[1], Kind: c.QuotaKind, Origin: c.Origin}
 			if r, err := (quota.Adviser{View: view}).Recommend(q); err == nil && r.Quota <= 0 {
 				t.Errorf("imported, and answers %+v", r)

@@ -9,8 +9,8 @@ import (
 	"unicode"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
@@ -147,7 +147,7 @@ func refuseImport(c proto.Coefficients) string {
 			c.Terms[0].Name = "weights"
 		}
 	}
-	if _, err := quota.ModelOf(c); err != nil {
+	if _, err := facts.CurveOf(c); err != nil {
 		return "they " + err.Error()
 	}
 	return ""

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -94,7 +95,7 @@ func (t *reportTerm) judge(ctx context.Context) {
 	for left := t.jobReports.Len(); left > 0 && t.now().Sub(began) < judgeTime; left-- {
 		reports, _ := t.jobReports.Take() // only this goroutine takes any
 		view := t.registry.View()
-		ask := func(q quota.Question) (quota.Recommendation, error) { return t.answer(ctx, view, q) }
+		ask := func(q answer.Question) (answer.Recommendation, error) { return t.answer(ctx, view, q) }
 		if s, isSuspect := suspicion.Judge(view, reports, ask); isSuspect {
 			t.unsaved.Add(s)
 		}
@@ -108,8 +109,8 @@ func (t *reportTerm) judge(ctx context.Context) {
 
 // answer returns what the API would. Without the trace store, it is an estimate.
 func (t *reportTerm) answer(
-	ctx context.Context, v registry.View, q quota.Question,
-) (a quota.Recommendation, err error) {
+	ctx context.Context, v registry.View, q answer.Question,
+) (a answer.Recommendation, err error) {
 	ctx, cancel := context.WithTimeout(ctx, questionTime)
 	defer cancel()
 	programs := t.Programs()
@@ -134,7 +135,7 @@ func (t *reportTerm) answer(
 		err = ctx.Err()
 	}
 	if err != nil {
-		return quota.Recommendation{}, err
+		return answer.Recommendation{}, err
 	}
 	return a, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
@@ -155,18 +156,22 @@ func compareAnswers(ctx context.Context, before, after quota.Adviser, jobs [][]*
 
 func compareAnswer(before, after quota.Adviser, r *registry.Record) AmountChange {
 	cell := r.Cell
-	cell.Driver, cell.Torch, cell.CUDA = quota.AllDrivers, "", ""
-	q := quota.Question{SeqLen: cell.SeqLen, Batch: cell.Batch, Kind: proto.QuotaAllocator, Origin: r.Key.Origin, Subject: quota.Subject{
-		Workload: cell.Workload.Name, Params: cell.Workload.Params, GPU: cell.GPU, Driver: cell.Driver, ChunkSize: cell.ChunkSize, Env: cell.Env}}
+	cell.Driver = answer.AllDrivers
+	cell.Torch = ""
+	cell.CUDA = ""
+	q := answer.Question{SeqLen: cell.SeqLen, Batch: cell.Batch, Kind: proto.QuotaAllocator, Origin: r.Key.Origin,
+		Subject: answer.Subject{
+			Workload: cell.Workload.Name, Params: cell.Workload.Params, GPU: cell.GPU, Driver: cell.Driver,
+			ChunkSize: cell.ChunkSize, Env: cell.Env}}
 	q.ExactParams = true
 	change := AmountChange{Origin: r.Key.Origin, Cell: cell}
-	if answer, err := before.Recommend(q); err == nil {
-		change.CapBefore = answer.AllocatorCap
-		change.ReserveBefore = answer.Reserve
+	if result, err := before.Recommend(q); err == nil {
+		change.CapBefore = result.AllocatorCap
+		change.ReserveBefore = result.Reserve
 	}
-	if answer, err := after.Recommend(q); err == nil {
-		change.CapAfter = answer.AllocatorCap
-		change.ReserveAfter = answer.Reserve
+	if result, err := after.Recommend(q); err == nil {
+		change.CapAfter = result.AllocatorCap
+		change.ReserveAfter = result.Reserve
 	}
 	return change
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -122,11 +123,11 @@ func findPendingFits(view registry.View) map[registry.GroupKey]bool {
 // readReserve returns the pieces of a family's reserve for all drivers.
 func readReserve(book revision.Book, family []registry.GroupKey) []proto.Coefficients {
 	like := book.View.Revisions(family[0])[0].Models[0]
-	inService := book.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU)
+	inService := book.ListDrivers([]string{answer.AllDrivers}, like.Origin, like.Group.GPU)
 	if len(inService) == 0 {
 		return nil
 	}
-	drivers := lists.Map(inService, func(d quota.Driver) string { return d.Version })
+	drivers := lists.Map(inService, func(d parts.Driver) string { return d.Version })
 	return book.Read(revision.Query{Groups: family, Drivers: drivers, All: true}).Set.Target(proto.TargetReserve)
 }
 
@@ -138,7 +139,7 @@ func compareFormulas(before, after []proto.Coefficients) (change FormulaChange, 
 	change = FormulaChange{Origin: before[0].Origin, Group: before[0].Group, QuotaKind: before[0].QuotaKind,
 		Rise: mostLacking(before, after), Fall: mostLacking(after, before),
 		Before: spanOf(before), After: spanOf(after)}
-	change.Group.Driver = quota.AllDrivers
+	change.Group.Driver = answer.AllDrivers
 	return change, change.Rise+change.Fall > 0 || change.Before != change.After
 }
 

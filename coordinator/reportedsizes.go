@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
@@ -137,12 +137,12 @@ func (t *reportTerm) planSweep(
 func (t *reportTerm) answerAt(
 	ctx context.Context, view registry.View, origin proto.Origin, like proto.Cell, size registry.AnswerChange,
 ) (registry.Answer, error) {
-	subject := quota.Subject{Workload: like.Workload.Name, Params: like.Workload.WithoutVersion().Params,
+	subject := answer.Subject{Workload: like.Workload.Name, Params: like.Workload.WithoutVersion().Params,
 		GPU: like.GPU, Driver: like.Driver, ChunkSize: like.ChunkSize, Env: like.Env}
-	q := quota.Question{Subject: subject, SeqLen: size.SeqLen, Batch: size.Batch,
+	q := answer.Question{Subject: subject, SeqLen: size.SeqLen, Batch: size.Batch,
 		Kind: proto.QuotaAllocator, Origin: origin}
 	a, err := t.answer(ctx, view, q)
-	if _, isRefusal := errors.AsType[*quota.Refusal](err); isRefusal {
+	if _, isRefusal := errors.AsType[*answer.Refusal](err); isRefusal {
 		err = ctx.Err()
 	}
 	return registry.Answer{Boundary: a.Boundary, Cap: a.AllocatorCap, Reserve: a.Reserve, Card: a.CardTotal}, err

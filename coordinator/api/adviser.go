@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/trust"
 	"github.com/oomfleet/oomfleet/proto"
@@ -102,14 +103,15 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	})
 	defer func() { release() }()
 	view, at := d.look()
-	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: d.library(ctx, abort, takeSlot), Index: &d.subjects, Now: time.Now(), Carried: builtin,
+	result, err := ask(quota.Adviser{View: view, At: answer.Stamp(at), Library: d.library(ctx, abort, takeSlot),
+		Index: &d.subjects, Now: time.Now(), Carried: builtin,
 		BuiltIn: d.builtIn,
 		Agents:  sync.OnceValue(func() []proto.AgentInfo { return d.knownAgents(ctx) }),
 		Stop: func() bool { // every replay asks this, and nothing else does
 			takeSlot()
 			return ctx.Err() != nil
 		}})
-	var refused *quota.Refusal
+	var refused *answer.Refusal
 	var aborted *Problem
 	switch {
 	case errors.As(context.Cause(ctx), &aborted):
@@ -121,7 +123,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	case err != nil:
 		return nil, d.problemOf(err)
 	}
-	return &body[T]{answer}, nil
+	return &body[T]{result}, nil
 }
 
 // questionRoute returns the handler of a route that parses its parameters and asks one question.

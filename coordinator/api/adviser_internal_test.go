@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -19,10 +20,11 @@ func TestCachedAnswersNeedNoSlot(t *testing.T) {
 		&server{Deps: Deps{Sweeps: fleet, Registry: fleet, Traces: w, Log: slog.New(slog.DiscardHandler)}})
 	for _, d := range []*adviser{points, points.forStreams()} {
 		ask := func(length int) error {
-			q := quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: quotatest.Driver}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}
+			q := answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: quotatest.Driver}, SeqLen: length,
+				Batch: 1, Kind: proto.QuotaAllocator}
 			_, err := answered(t.Context(), d, func(a quota.Adviser) (Recommendation, error) {
 				if d.streams {
-					return a.ForStream(q, quota.Lengths{length}, quota.AnyOrder)
+					return a.Answer(answer.Job{Question: q, Lengths: answer.Lengths{length}})
 				}
 				return a.Recommend(q)
 			})

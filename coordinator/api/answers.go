@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -51,7 +51,7 @@ func (l CoefficientList) MarshalJSON() ([]byte, error) {
 
 // WarningList returns all the warnings of an answer.
 func (l CoefficientList) WarningList() warning.List {
-	return warning.FromReasons(l.Reasons).With(quota.Stamp(l.Position).Staleness())
+	return warning.FromReasons(l.Reasons).With(answer.Stamp(l.Position).Staleness())
 }
 
 // NotCovered returns the sentences that name the GPUs on which the formulas may be too low.

@@ -30,7 +30,7 @@ func newAuditedCluster(t *testing.T) *auditedCluster {
 	return c
 }
 
-func (c *auditedCluster) send(token secret.Text, method, url, body string) answer {
+func (c *auditedCluster) send(token secret.Text, method, url, body string) rawAnswer {
 	return c.requestWith(http.Header{"Authorization": {"Bearer " + token.Reveal()}}, method, url, body)
 }
 

@@ -185,7 +185,7 @@ func TestRoles(t *testing.T) {
 }
 
 // ask is request with a header of its own.
-func (c *cluster) ask(method, url, body string, header http.Header) answer {
+func (c *cluster) ask(method, url, body string, header http.Header) rawAnswer {
 	c.Helper()
 	req, err := http.NewRequestWithContext(c.Context(), method, url, strings.NewReader(body))
 	if err != nil {
@@ -201,7 +201,7 @@ func (c *cluster) ask(method, url, body string, header http.Header) answer {
 	if _, err := text.ReadFrom(got.Body); err != nil {
 		c.Fatal(err)
 	}
-	return answer{got.StatusCode, got.Header.Get("Content-Type"), text.String()}
+	return rawAnswer{got.StatusCode, got.Header.Get("Content-Type"), text.String()}
 }
 
 func TestTwoTokensAreNone(t *testing.T) {

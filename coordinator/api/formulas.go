@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
@@ -118,7 +119,7 @@ func (d *adviser) findFormulas(
 	}
 	found, err := answered(ctx, d, func(live quota.Adviser) (*formulalookup.Found, error) {
 		live.View = view
-		live.At = quota.Stamp(at)
+		live.At = answer.Stamp(at)
 		found, err := formulalookup.Find(live, q, missing)
 		if err != nil {
 			return nil, problem(http.StatusBadRequest, CodeBadRequest, err.Error())

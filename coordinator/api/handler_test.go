@@ -48,7 +48,8 @@ func TestPanicsAreAnswered(t *testing.T) {
 	if panicked != nil {
 		t.Fatalf("panicked with %v", panicked)
 	}
-	answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, http.StatusInternalServerError, api.CodeInternal, "report it with the coordinator's log")
+	rawAnswer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, http.StatusInternalServerError,
+		api.CodeInternal, "report it with the coordinator's log")
 	if strings.Contains(w.Body.String(), "invariant") || !strings.Contains(log.String(), "a broken invariant") || !strings.Contains(log.String(), "handler_test.go") {
 		t.Errorf("answered %s and logged %s", w.Body, log.String())
 	}

@@ -232,19 +232,19 @@ func (c *cluster) clientForEstimates(servers ...*httptest.Server) *api.Client {
 	return client
 }
 
-// answer is one raw answer.
-type answer struct {
+// rawAnswer is one raw answer.
+type rawAnswer struct {
 	status int
 	kind   string // content type
 	body   string
 }
 
-func (c *cluster) request(method, url, body string) answer {
+func (c *cluster) request(method, url, body string) rawAnswer {
 	c.Helper()
 	return c.requestWith(http.Header{}, method, url, body)
 }
 
-func (c *cluster) requestWith(header http.Header, method, url, body string) answer {
+func (c *cluster) requestWith(header http.Header, method, url, body string) rawAnswer {
 	c.Helper()
 	req, err := http.NewRequestWithContext(c.Context(), method, url, strings.NewReader(body))
 	if err != nil {
@@ -263,11 +263,11 @@ func (c *cluster) requestWith(header http.Header, method, url, body string) answ
 	if err != nil {
 		c.Fatal(err)
 	}
-	return answer{got.StatusCode, got.Header.Get("Content-Type"), string(text)}
+	return rawAnswer{got.StatusCode, got.Header.Get("Content-Type"), string(text)}
 }
 
 // wantProblem checks that an answer is a Problem and nothing else.
-func (a answer) wantProblem(t *testing.T, status int, code, words string) {
+func (a rawAnswer) wantProblem(t *testing.T, status int, code, words string) {
 	t.Helper()
 	var p struct {
 		Code    string

@@ -12,7 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -155,7 +155,7 @@ func listRevisions(book revision.Book, q formulalookup.Request) []CoefficientRev
 	filter := formulalookup.NewFilter(book, q)
 	isListed := func(key registry.GroupKey) bool {
 		if key.IsForAllDrivers() {
-			return q.Driver == quota.AllDrivers
+			return q.Driver == answer.AllDrivers
 		}
 		return key.IsForAllVersions()
 	}

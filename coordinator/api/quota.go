@@ -7,12 +7,13 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Recommendation is a quota with its evidence.
-type Recommendation = quota.Recommendation
+type Recommendation = answer.Recommendation
 
 // SubjectQuery is what every question for a quota has. It is exported for huma,
 // which reads embedded parameters of exported types alone. Driver and GPU may be
@@ -48,9 +49,9 @@ type PointQuery struct {
 }
 
 // question reads the parameters; what is wrong with them is a *Problem.
-func (q *SubjectQuery) question() (quota.Question, error) {
-	out := quota.Question{Kind: proto.QuotaKind(q.Kind), Origin: proto.Origin(q.Origin), Risk: q.Risk, Torch: q.Torch,
-		Subject: quota.Subject{Workload: q.Workload, GPU: q.GPU, Driver: q.Driver, ChunkSize: q.ChunkSize}}
+func (q *SubjectQuery) question() (answer.Question, error) {
+	out := answer.Question{Kind: proto.QuotaKind(q.Kind), Origin: proto.Origin(q.Origin), Risk: q.Risk, Torch: q.Torch,
+		Subject: answer.Subject{Workload: q.Workload, GPU: q.GPU, Driver: q.Driver, ChunkSize: q.ChunkSize}}
 	if margin := proto.Bytes(q.Margin); margin >= 0 {
 		out.Margin = &margin
 	}
@@ -72,7 +73,7 @@ func (q *SubjectQuery) question() (quota.Question, error) {
 	return out, err
 }
 
-func (q *PointQuery) question() (quota.Question, error) {
+func (q *PointQuery) question() (answer.Question, error) {
 	out, err := q.SubjectQuery.question()
 	out.SeqLen, out.Batch, out.Extrapolate = q.SeqLen, q.Batch, q.Extrapolate
 	return out, err
@@ -80,13 +81,13 @@ func (q *PointQuery) question() (quota.Question, error) {
 
 // statusOf is the status of a refusal: the question's own fault, or nothing to
 // answer it from.
-func statusOf(code quota.Code) int {
+func statusOf(code answer.Code) int {
 	switch code {
-	case quota.BadQuestion, quota.Ambiguous:
+	case answer.BadQuestion, answer.Ambiguous:
 		return http.StatusBadRequest
-	case quota.UnknownDriver, quota.NotCovered:
+	case answer.UnknownDriver, answer.NotCovered:
 		return http.StatusNotFound
-	case quota.OutsideDomain, quota.NothingFits:
+	case answer.OutsideDomain, answer.NothingFits:
 		return http.StatusUnprocessableEntity
 	}
 	panic("api: a refusal without a status: " + string(code))
@@ -97,8 +98,8 @@ func (s *server) registerQuota(h huma.API) {
 	jobs := &jobStatuses{server: s}
 	huma.Register(h, huma.Operation{OperationID: "quota", Method: http.MethodGet, Path: "/v1/quota", Summary: "A quota for one workload, with its evidence"},
 		func(ctx context.Context, in *PointQuery) (*body[Recommendation], error) {
-			ask := func(a quota.Adviser, q quota.Question, _ *PointQuery) (Recommendation, error) {
-				r, err := a.Answer(quota.Job{Question: q})
+			ask := func(a quota.Adviser, q answer.Question, _ *PointQuery) (Recommendation, error) {
+				r, err := a.Answer(answer.Job{Question: q})
 				return jobs.withReportNote(ctx, a.View, r), err
 			}
 			return questionRoute(d, (*PointQuery).question, ask)(ctx, in)

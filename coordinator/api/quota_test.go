@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -74,7 +74,7 @@ func TestQuotaOfACell(t *testing.T) {
 		q.Set("margin_bytes", "0")
 		got, err := client.Quota(t.Context(), q)
 		isBare := got.Boundary == tt.want*proto.MiB && got.Quota == got.Boundary && got.Margin == 0
-		isOfCell := got.Basis == quota.BasisBoundary && got.CellState == tt.state && got.CellID != ""
+		isOfCell := got.Basis == answer.BasisBoundary && got.CellState == tt.state && got.CellID != ""
 		isOfStack := got.GPU == card && got.Driver != "" && got.Origin == proto.OriginMeasured
 		isOfLeader := got.Role == "leader" && got.AppliedIndex != 0
 		hasAmount := isBare && isOfCell && got.QuotaKind == proto.QuotaAllocator
@@ -98,13 +98,14 @@ func TestQuotaFromCoefficients(t *testing.T) {
 	isBound := got.Boundary >= truth && got.Boundary <= truth+truth/20 && got.Boundary%proto.DefaultStep == 0
 	isNear := got.Predicted >= truth-truth/50 && got.Predicted <= got.Boundary
 	hasDomain := got.Domain != nil && got.Domain.SeqLen == proto.Range{64, 256}
-	isFitted := got.Basis == quota.BasisCoefficients && isBound && isNear
+	isFitted := got.Basis == answer.BasisCoefficients && isBound && isNear
 	hasCell := got.CellID != "" || got.CellState != ""
 	if !isFitted || !hasDomain || hasCell {
 		t.Errorf("peak is %s, got %+v", truth, got)
 	}
 	// A cell of the matrix that has not settled is answered likewise.
-	if same, err := client.Quota(t.Context(), url.Values{"seq_len": {"128"}}); err != nil || same.Basis != quota.BasisCoefficients {
+	if same, err := client.Quota(t.Context(), url.Values{"seq_len": {"128"}}); err != nil ||
+		same.Basis != answer.BasisCoefficients {
 		t.Errorf("%+v, %v", same, err)
 	}
 }
@@ -114,27 +115,30 @@ func TestQuotaRefuses(t *testing.T) {
 	for _, tt := range []struct {
 		query, words string
 		status       int
-		code         quota.Code
+		code         answer.Code
 	}{
-		{"seq_len=300", "outside what was fitted (lengths 64 to 256, batches 1 to 1)", 422, quota.OutsideDomain},
-		{"seq_len=160&batch=2", "outside what was fitted", 422, quota.OutsideDomain},
-		{"seq_len=64&workload=esm", "several variants of workload esm are known (model=a; model=b)", 400, quota.Ambiguous},
-		{"seq_len=64&workload=esm&param=model%3Dc", "no measured sweep covers workload esm", 404, quota.NotCovered},
-		{"seq_len=64&driver=1.2", "driver 1.2 is not known to any measured sweep of esmfold; drivers covered: 550.1, 580.1, 590.1", 404, quota.UnknownDriver},
-		{"seq_len=64&gpu=Voodoo", "GPUs covered: NVIDIA H200", 404, quota.NotCovered},
+		{"seq_len=300", "outside what was fitted (lengths 64 to 256, batches 1 to 1)", 422, answer.OutsideDomain},
+		{"seq_len=160&batch=2", "outside what was fitted", 422, answer.OutsideDomain},
+		{"seq_len=64&workload=esm", "several variants of workload esm are known (model=a; model=b)",
+			400, answer.Ambiguous},
+		{"seq_len=64&workload=esm&param=model%3Dc", "no measured sweep covers workload esm", 404, answer.NotCovered},
+		{"seq_len=64&driver=1.2",
+			"driver 1.2 is not known to any measured sweep of esmfold; drivers covered: 550.1, 580.1, 590.1",
+			404, answer.UnknownDriver},
+		{"seq_len=64&gpu=Voodoo", "GPUs covered: NVIDIA H200", 404, answer.NotCovered},
 		{"seq_len=64&origin=simulated",
 			"no simulated sweep has run: submit a matrix first; " +
 				"measured has drivers 550.1, 580.1, 590.1: ask with origin=measured",
-			404, quota.NotCovered},
-		{"seq_len=64&chunk_size=7", "no measured sweep covers chunk size 7; covered: ", 404, quota.NotCovered},
-		{"seq_len=64&env=EMPTY%3D", "too few other runs for an estimate", 404, quota.NotCovered},
-		{"seq_len=65&chunk_size=64", "too few other runs for an estimate", 404, quota.NotCovered},
-		{"seq_len=64&risk=0.9", "risk", 422, quota.BadQuestion},
-		{"seq_len=64&risk=0", "risk", 422, quota.BadQuestion},
-		{"seq_len=64&risk=NaN", "risk is NaN", 400, quota.BadQuestion},
-		{"seq_len=64&seq_len=128", "seq_len is given more than once", 422, quota.BadQuestion},
-		{"seq_len=64&env=PYTORCH_CUDA_ALLOC_CONF%3Dgarbage:1", "garbage", 400, quota.BadQuestion},
-		{"seq_len=5000000", "seq_len is 5000000", 400, quota.BadQuestion},
+			404, answer.NotCovered},
+		{"seq_len=64&chunk_size=7", "no measured sweep covers chunk size 7; covered: ", 404, answer.NotCovered},
+		{"seq_len=64&env=EMPTY%3D", "too few other runs for an estimate", 404, answer.NotCovered},
+		{"seq_len=65&chunk_size=64", "too few other runs for an estimate", 404, answer.NotCovered},
+		{"seq_len=64&risk=0.9", "risk", 422, answer.BadQuestion},
+		{"seq_len=64&risk=0", "risk", 422, answer.BadQuestion},
+		{"seq_len=64&risk=NaN", "risk is NaN", 400, answer.BadQuestion},
+		{"seq_len=64&seq_len=128", "seq_len is given more than once", 422, answer.BadQuestion},
+		{"seq_len=64&env=PYTORCH_CUDA_ALLOC_CONF%3Dgarbage:1", "garbage", 400, answer.BadQuestion},
+		{"seq_len=5000000", "seq_len is 5000000", 400, answer.BadQuestion},
 	} {
 		q, err := url.ParseQuery(tt.query)
 		if err != nil {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/trust"
 )
 
@@ -29,7 +29,7 @@ func (c *Client) StreamReplicas(ctx context.Context, lengths string, question ur
 func askForLengths[T trust.Document](
 	ctx context.Context, c *Client, route, lengths string, question url.Values,
 ) (none T, _ error) {
-	parsed, counts, err := quota.ParseCounts(lengths) // so that nothing but numbers goes into the path
+	parsed, counts, err := answer.ParseCounts(lengths) // so that nothing but numbers goes into the path
 	if err != nil {
 		return none, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 	}

@@ -9,17 +9,18 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Questions asked backwards, and two answers side by side.
 type (
 	// Largest is the largest length or batch that a quota holds.
-	Largest = quota.Largest
+	Largest = answer.Largest
 	// Replicas is how many runs a card holds at once.
-	Replicas = quota.Replicas
+	Replicas = answer.Replicas
 	// QuotaComparison is two recommendations side by side.
-	QuotaComparison = quota.SideBySide
+	QuotaComparison = answer.SideBySide
 )
 
 // lengthQuery asks for the largest length.
@@ -50,27 +51,31 @@ type compareQuery struct {
 
 func (d *adviser) registerSearches(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "max-seq-len", Method: http.MethodGet, Path: "/v1/quota/max-seq-len", Summary: "The largest length that fits a quota"},
-		questionRoute(d, (*lengthQuery).question, func(a quota.Adviser, q quota.Question, in *lengthQuery) (Largest, error) {
-			q.Batch = in.Batch
-			return a.FindLargest(q, proto.Bytes(in.Quota))
-		}))
+		questionRoute(d, (*lengthQuery).question,
+			func(a quota.Adviser, q answer.Question, in *lengthQuery) (Largest, error) {
+				q.Batch = in.Batch
+				return a.FindLargest(q, proto.Bytes(in.Quota))
+			}))
 	huma.Register(h, huma.Operation{OperationID: "max-batch", Method: http.MethodGet, Path: "/v1/quota/max-batch", Summary: "The largest batch that fits a quota"},
-		questionRoute(d, (*batchQuery).question, func(a quota.Adviser, q quota.Question, in *batchQuery) (Largest, error) {
-			q.SeqLen = in.SeqLen
-			return a.FindLargest(q, proto.Bytes(in.Quota))
-		}))
+		questionRoute(d, (*batchQuery).question,
+			func(a quota.Adviser, q answer.Question, in *batchQuery) (Largest, error) {
+				q.SeqLen = in.SeqLen
+				return a.FindLargest(q, proto.Bytes(in.Quota))
+			}))
 	huma.Register(h, huma.Operation{OperationID: "replicas", Method: http.MethodGet, Path: "/v1/quota/replicas", Summary: "How many runs one card holds at once"},
-		questionRoute(d, (*replicaQuery).question, func(a quota.Adviser, q quota.Question, in *replicaQuery) (Replicas, error) {
-			return a.ReplicasOn(q, proto.Bytes(in.Card))
-		}))
+		questionRoute(d, (*replicaQuery).question,
+			func(a quota.Adviser, q answer.Question, in *replicaQuery) (Replicas, error) {
+				return a.ReplicasOn(q, proto.Bytes(in.Card))
+			}))
 	huma.Register(h, huma.Operation{OperationID: "compare-quotas", Method: http.MethodGet, Path: "/v1/quota/compare", Summary: "Two quotas side by side"},
-		questionRoute(d, (*compareQuery).questions, func(a quota.Adviser, q [2]quota.Question, _ *compareQuery) (QuotaComparison, error) {
-			return a.Compare(q[0], q[1])
-		}))
+		questionRoute(d, (*compareQuery).questions,
+			func(a quota.Adviser, q [2]answer.Question, _ *compareQuery) (QuotaComparison, error) {
+				return a.Compare(q[0], q[1])
+			}))
 }
 
 // questions returns the two questions to compare.
-func (in *compareQuery) questions() (both [2]quota.Question, err error) {
+func (in *compareQuery) questions() (both [2]answer.Question, err error) {
 	if both[0], err = in.question(); err == nil {
 		both[1], err = differing(both[0], in.With)
 	}
@@ -79,7 +84,7 @@ func (in *compareQuery) questions() (both [2]quota.Question, err error) {
 
 // differing is a question with some fields changed; env and param replace the
 // whole set.
-func differing(q quota.Question, with []string) (quota.Question, error) {
+func differing(q answer.Question, with []string) (answer.Question, error) {
 	var env, params []string
 	envGiven := false
 	for _, text := range with {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,12 +27,15 @@ func TestBackwardQuestions(t *testing.T) {
 	ctx := t.Context()
 	given := reserved(200, 1) + 200*proto.MiB
 	length, err := client.MaxSeqLen(ctx, query(t, "quota_bytes="+strconv.FormatInt(int64(given), 10)))
-	if err != nil || length.Value < 200 || length.Value > 256 || length.At.Quota > given || length.Role != "leader" || length.AppliedIndex == 0 ||
-		length.At.AppliedIndex != length.AppliedIndex || length.At.Basis != quota.BasisCoefficients {
+	isWithin := length.Value >= 200 && length.Value <= 256 && length.At.Quota <= given
+	isStamped := length.Role == "leader" && length.AppliedIndex != 0 && length.At.AppliedIndex == length.AppliedIndex
+	isFitted := isWithin && length.At.Basis == answer.BasisCoefficients
+	if err != nil || !isFitted || !isStamped {
 		t.Errorf("%+v, %v", length, err)
 	}
 	batch, err := client.MaxBatch(ctx, query(t, "seq_len=64&quota_bytes=104857600&margin_bytes=0"))
-	if err != nil || batch.Value != 1 || batch.LimitedBy != "domain" || batch.At.Basis != quota.BasisBoundary {
+	endsWithSweep := batch.Value == 1 && batch.LimitedBy == "domain" && batch.At.Basis == answer.BasisBoundary
+	if err != nil || !endsWithSweep {
 		t.Errorf("%+v, %v", batch, err)
 	}
 	replicas, err := client.Replicas(ctx, query(t, "seq_len=64&card_memory_bytes=85899345920&margin_bytes=0"))
@@ -49,20 +52,26 @@ func TestBackwardQuestions(t *testing.T) {
 	if err != nil || two.Difference != 100*proto.MiB || two.B.Params["model"] != "b" {
 		t.Errorf("%+v, %v", two, err)
 	}
+}
+
+func TestBackwardQuestionsThatAreRefused(t *testing.T) {
+	_, client := measuredFleet(t)
+	ctx := t.Context()
 	for _, tt := range []struct {
 		path, words string
 		status      int
-		code        quota.Code
+		code        answer.Code
 	}{
-		{"max-seq-len?quota_bytes=0", "quota_bytes", 422, quota.BadQuestion},
-		{"max-seq-len?batch=-1&quota_bytes=9", "batch", 422, quota.BadQuestion},
-		{"max-seq-len?quota_bytes=2097152", "no seq_len fits 2 MiB", 422, quota.NothingFits},
-		{"max-seq-len?quota_bytes=2097152&driver=1.2", "drivers covered: 550.1, 580.1, 590.1", 404, quota.UnknownDriver},
-		{"max-batch?seq_len=300&quota_bytes=99999999999", "have not been measured", 404, quota.NotCovered},
-		{"replicas?seq_len=64&card_memory=32", "add a unit", 400, quota.BadQuestion},
-		{"compare?seq_len=64&with=batch%3Dmany", "with batch takes a whole number", 400, quota.BadQuestion},
-		{"compare?seq_len=64&with=quota_kind%3Ddevice", "with takes FIELD=VALUE", 400, quota.BadQuestion},
-		{"compare?seq_len=64", "query.with", 422, quota.BadQuestion},
+		{"max-seq-len?quota_bytes=0", "quota_bytes", 422, answer.BadQuestion},
+		{"max-seq-len?batch=-1&quota_bytes=9", "batch", 422, answer.BadQuestion},
+		{"max-seq-len?quota_bytes=2097152", "no seq_len fits 2 MiB", 422, answer.NothingFits},
+		{"max-seq-len?quota_bytes=2097152&driver=1.2", "drivers covered: 550.1, 580.1, 590.1",
+			404, answer.UnknownDriver},
+		{"max-batch?seq_len=300&quota_bytes=99999999999", "have not been measured", 404, answer.NotCovered},
+		{"replicas?seq_len=64&card_memory=32", "add a unit", 400, answer.BadQuestion},
+		{"compare?seq_len=64&with=batch%3Dmany", "with batch takes a whole number", 400, answer.BadQuestion},
+		{"compare?seq_len=64&with=quota_kind%3Ddevice", "with takes FIELD=VALUE", 400, answer.BadQuestion},
+		{"compare?seq_len=64", "query.with", 422, answer.BadQuestion},
 	} {
 		path, text, _ := strings.Cut(tt.path, "?")
 		q := query(t, text)

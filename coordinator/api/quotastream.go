@@ -6,6 +6,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 // streamQuery asks for a job that works through many inputs in one process.
@@ -21,24 +22,27 @@ type streamQuery struct {
 }
 
 // job reads the parameters; what is wrong with them is a *Problem.
-func (l *streamQuery) job() (quota.Job, error) {
+func (l *streamQuery) job() (answer.Job, error) {
 	q, err := l.question()
 	if err != nil {
-		return quota.Job{}, err
+		return answer.Job{}, err
 	}
 	q.Batch = l.Batch
-	lengths, counts, err := quota.ParseCounts(l.Lengths)
+	lengths, counts, err := answer.ParseCounts(l.Lengths)
 	if err != nil {
-		return quota.Job{}, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
+		return answer.Job{}, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 	}
-	return quota.Job{Question: q, Lengths: lengths, SkipNoRetry: l.SkipNoRetry,
-		Loop: quota.Loop{Order: quota.Order(l.Order), MaxTokens: l.MaxTokens, KeepResults: l.KeepResults, EmptyCache: l.EmptyCache, Counts: counts}}, nil
+	return answer.Job{Question: q, Lengths: lengths, SkipNoRetry: l.SkipNoRetry,
+		Loop: answer.Loop{Order: answer.Order(l.Order), MaxTokens: l.MaxTokens, KeepResults: l.KeepResults,
+			EmptyCache: l.EmptyCache, Counts: counts}}, nil
 }
 
 func (d *adviser) registerStream(h huma.API) {
 	own := d.forStreams()
 	huma.Register(h, huma.Operation{OperationID: "stream-quota", Method: http.MethodGet, Path: "/v1/quota/stream/{lengths}", Summary: "A quota for many inputs in one process"},
-		questionRoute(own, (*streamQuery).job, func(a quota.Adviser, job quota.Job, _ *streamQuery) (Recommendation, error) { return a.Answer(job) }))
+		questionRoute(own, (*streamQuery).job,
+			func(a quota.Adviser, job answer.Job, _ *streamQuery) (Recommendation, error) { return a.Answer(job) }))
 	huma.Register(h, huma.Operation{OperationID: "stream-replicas", Method: http.MethodGet, Path: "/v1/quota/replicas/{lengths}", Summary: "How many jobs with many inputs one card holds at once"},
-		questionRoute(own, (*streamQuery).job, func(a quota.Adviser, job quota.Job, _ *streamQuery) (Replicas, error) { return a.CountReplicas(job) }))
+		questionRoute(own, (*streamQuery).job,
+			func(a quota.Adviser, job answer.Job, _ *streamQuery) (Replicas, error) { return a.CountReplicas(job) }))
 }

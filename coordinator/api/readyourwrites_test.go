@@ -154,14 +154,16 @@ func TestWriterPassesLaggardsOver(t *testing.T) {
 		slow.released = make(chan struct{}) // one of this bubble
 		begin := time.Now()
 		w := ask(index)
-		answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 503, api.CodeTooOld, "is at raft index 1, behind the requested "+index+"; ask another")
+		rawAnswer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 503, api.CodeTooOld,
+			"is at raft index 1, behind the requested "+index+"; ask another")
 		if took := time.Since(begin); took != 2*time.Second {
 			t.Errorf("it took %s", took)
 		}
 	})
 	slow.released = make(chan struct{})
 	w := ask("soon")
-	answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 422, api.CodeBadRequest, `raft index, not "soon"`)
+	rawAnswer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 422, api.CodeBadRequest,
+		`raft index, not "soon"`)
 
 	follower := httptest.NewServer(handler)
 	t.Cleanup(follower.Close)

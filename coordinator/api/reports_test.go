@@ -72,7 +72,7 @@ func (f *reportFleet) serveSecured(id, tokenFile string) string {
 	return server.URL
 }
 
-func (f *reportFleet) ask(token, method, url, body string) answer {
+func (f *reportFleet) ask(token, method, url, body string) rawAnswer {
 	header := http.Header{"Authorization": {"Bearer " + f.tokens[token]}, "Content-Type": {"application/json"}}
 	return f.requestWith(header, method, url, body)
 }
@@ -156,7 +156,7 @@ func TestBadReportsLeaveNoTrace(t *testing.T) {
 
 func TestAFloodOfReportsIsRefused(t *testing.T) {
 	f := newReportFleet(t)
-	got := answer{}
+	got := rawAnswer{}
 	for sent := 0; sent < 50_000 && got.status != http.StatusTooManyRequests; sent++ {
 		got = f.ask("jobs", "POST", f.leader+"/v1/reports", "")
 	}

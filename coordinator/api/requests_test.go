@@ -120,7 +120,7 @@ func TestRequestKeys(t *testing.T) {
 }
 
 // keyed posts a document under a key, as any HTTP client could.
-func keyed(c *cluster, url, key string, document any) answer {
+func keyed(c *cluster, url, key string, document any) rawAnswer {
 	c.Helper()
 	body, err := json.Marshal(document)
 	if err != nil {

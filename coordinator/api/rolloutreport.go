@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -61,8 +62,8 @@ func findUncovered(a quota.Adviser, cells []proto.CellReport) (warnings []string
 	return warnings
 }
 
-func questionAbout(c proto.CellReport) quota.Question {
-	subject := quota.Subject{
+func questionAbout(c proto.CellReport) answer.Question {
+	subject := answer.Subject{
 		Workload:  c.Workload.Name,
 		Params:    c.Workload.Params,
 		GPU:       c.GPU,
@@ -70,13 +71,13 @@ func questionAbout(c proto.CellReport) quota.Question {
 		ChunkSize: c.ChunkSize,
 		Env:       c.Env,
 	}
-	return quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin,
+	return answer.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin,
 		ExactParams: true}
 }
 
 // askFleet makes one side of a comparison use the same answers as /v1/quota.
 func askFleet(a quota.Adviser, side *diff.Side) {
-	question := func(c proto.CellReport) quota.Question {
+	question := func(c proto.CellReport) answer.Question {
 		q := questionAbout(c)
 		q.Torch = c.Torch
 		if c.Stack != nil {
@@ -86,14 +87,14 @@ func askFleet(a quota.Adviser, side *diff.Side) {
 	}
 	side.Size = func(c proto.CellReport) (diff.Size, bool) {
 		replicas, err := a.ReplicasOn(question(c), 0)
-		answer := replicas.At
+		result := replicas.At
 		if err != nil { // the job does not fit the card, or the card is not known
-			answer, err = a.Recommend(question(c))
+			result, err = a.Recommend(question(c))
 		}
 		return diff.Size{
-			Cap:         answer.AllocatorCap,
-			Reserve:     answer.Reserve,
-			Card:        answer.CardTotal,
+			Cap:         result.AllocatorCap,
+			Reserve:     result.Reserve,
+			Card:        result.CardTotal,
 			JobsPerCard: replicas.Replicas,
 		}, err == nil
 	}

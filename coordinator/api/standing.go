@@ -8,7 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -43,10 +43,10 @@ func (s *server) registerStanding(h huma.API) {
 			const why = "this sweep only tests or supports other results, and so has no standing of its own"
 			return nil, problem(http.StatusNotFound, CodeNotFound, why)
 		}
-		if quota.Stamp(at).IsOld() {
+		if answer.Stamp(at).IsOld() {
 			standing = standing.WithoutDrivers()
 		}
-		if standing.Trusted && quota.Stamp(at).IsOld() {
+		if standing.Trusted && answer.Stamp(at).IsOld() {
 			standing.Trusted = false
 			standing.Unknown = "this coordinator has not heard from a leader; see fleetctl cluster status"
 		}

@@ -89,7 +89,7 @@ func (f *teamFleet) storeTokens() {
 	f.file.store(f.T, text.String())
 }
 
-func (f *teamFleet) as(token, method, path, body string) answer {
+func (f *teamFleet) as(token, method, path, body string) rawAnswer {
 	f.Helper()
 	return f.requestWith(http.Header{"Authorization": {"Bearer " + f.tokens[token]}}, method, f.url+path, body)
 }

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/trust"
 )
 
@@ -49,7 +49,7 @@ func refuse(refusal *trust.Refusal) *Problem {
 	case refusal.IsStale():
 		p.status = http.StatusServiceUnavailable
 	case refusal.DoesNotFit():
-		p.Code = string(quota.NothingFits)
+		p.Code = string(answer.NothingFits)
 	}
 	return p
 }
@@ -70,7 +70,7 @@ func passError(policy trust.Policy, err error) error {
 	if refusal := policy.CheckVerdict(err); refusal != nil {
 		return refuse(refusal)
 	}
-	refused, isRefusal := errors.AsType[*quota.Refusal](err)
+	refused, isRefusal := errors.AsType[*answer.Refusal](err)
 	if !isRefusal {
 		return err
 	}

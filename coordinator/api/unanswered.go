@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -14,17 +14,18 @@ const unknownWorkload = ""
 // reasonsForNoAnswer lists the codes by which questions without an answer are counted.
 func reasonsForNoAnswer() []string {
 	return []string{
-		string(quota.NotCovered), string(quota.UnknownDriver), string(quota.OutsideDomain), string(quota.NothingFits),
-		string(quota.Ambiguous), string(quota.BadQuestion), CodeNotForProduction, CodeUnavailable,
+		string(answer.NotCovered), string(answer.UnknownDriver), string(answer.OutsideDomain),
+		string(answer.NothingFits),
+		string(answer.Ambiguous), string(answer.BadQuestion), CodeNotForProduction, CodeUnavailable,
 	}
 }
 
 // quotaQuery is the parameters of a question for a quota.
-type quotaQuery interface{ askedJob() quota.Question }
+type quotaQuery interface{ askedJob() answer.Question }
 
 // askedJob returns a question with only the workload and the origin.
-func (q *SubjectQuery) askedJob() quota.Question {
-	return quota.Question{Subject: quota.Subject{Workload: q.Workload}, Origin: proto.Origin(q.Origin)}
+func (q *SubjectQuery) askedJob() answer.Question {
+	return answer.Question{Subject: answer.Subject{Workload: q.Workload}, Origin: proto.Origin(q.Origin)}
 }
 
 // countUnanswered counts a question for a quota that ended in an error. query holds its parameters.

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -90,12 +91,13 @@ func (f *simFleet) sweep(id proto.MatrixID, search proto.Search, lengths ...int)
 	return slices.DeleteFunc(report.Coefficients, func(c proto.Coefficients) bool { return c.Target != proto.TargetCap })
 }
 
-func (f *simFleet) ask(seqLen, batch int) (quota.Recommendation, error) {
+func (f *simFleet) ask(seqLen, batch int) (answer.Recommendation, error) {
 	family := func(d proto.Digest) (*allocator.Family, error) {
 		return f.predict.programs.Family(f.t.Context(), f.memory, d)
 	}
 	return quota.Adviser{View: f.replica.View(), Index: &f.index, Library: quota.Library{Family: family}}.Recommend(
-		quota.Question{Subject: quota.Subject{Workload: "my:job"}, SeqLen: seqLen, Batch: batch, Kind: proto.QuotaAllocator})
+		answer.Question{Subject: answer.Subject{Workload: "my:job"}, SeqLen: seqLen, Batch: batch,
+			Kind: proto.QuotaAllocator})
 }
 
 func (f *simFleet) quota(seqLen, batch int) proto.Bytes {
@@ -267,8 +269,8 @@ func TestSizesThatFillTheCardLeaveTheDomainAndRaiseNoOther(t *testing.T) {
 		for b := 2; b <= 4; b++ {
 			_, covered := capAt(caps, l, b)
 			r, err := f.ask(l, b)
-			refusal, _ := errors.AsType[*quota.Refusal](err)
-			isRefused := !covered && refusal != nil && refusal.Code == quota.NothingFits
+			refusal, _ := errors.AsType[*answer.Refusal](err)
+			isRefused := !covered && refusal != nil && refusal.Code == answer.NothingFits
 			isTight := covered && r.Quota <= r.Boundary*11/10
 			mustFit := l <= 128 || l == 192
 			mustBeRefused := tooLarge(l) && !isRefused
@@ -294,7 +296,8 @@ func TestFormulaCoversThePredictedBoundaryOfABisectedCell(t *testing.T) {
 	if limit, _ := capAt(formulas, 100, 1); err != nil || limit < 2*proto.GiB {
 		t.Errorf("the cap is %s: %v", limit, err)
 	}
-	r, err := fleet.Recommend(quota.Question{Subject: quota.Subject{Workload: "my:job"}, SeqLen: 99, Batch: 1, Kind: proto.QuotaAllocator})
+	r, err := fleet.Recommend(
+		answer.Question{Subject: answer.Subject{Workload: "my:job"}, SeqLen: 99, Batch: 1, Kind: proto.QuotaAllocator})
 	if err != nil || r.Boundary < 2*proto.GiB {
 		t.Errorf("the estimate for a shorter length is %s: %v", r.Boundary, err)
 	}

@@ -30,14 +30,15 @@ type memory struct {
 	runs        map[string]tried
 	events      map[proto.Digest][]allocator.Event
 	programs    map[proto.Digest][]byte
-	predictions map[string]answer
+	predictions map[string]replayResult
 	builds      map[string]registry.SetProgram
 	truths      map[string]sim.Truth
 }
 
 func newMemory() *memory {
 	return &memory{runs: map[string]tried{}, events: map[proto.Digest][]allocator.Event{}, programs: map[proto.Digest][]byte{},
-		predictions: map[string]answer{}, builds: map[string]registry.SetProgram{}, truths: map[string]sim.Truth{}}
+		predictions: map[string]replayResult{}, builds: map[string]registry.SetProgram{},
+		truths: map[string]sim.Truth{}}
 }
 
 func (m *memory) GetTrace(_ context.Context, digest proto.Digest) ([]allocator.Event, trace.Meta, error) {

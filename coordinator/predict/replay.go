@@ -23,13 +23,14 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	before := pr.Registry.View()
 	borrowedAt := findBorrowedAt(before, r)
 	r = applyOwnSettings(before, r)
-	var a answer
+	var a replayResult
 	err := pr.Panics.DoFor(pr.sweepsOfCell(r.Key), recovery.Replay, aboutReplay(r), func() (err error) {
 		a, err = pr.predict(ctx, r)
 		return err
 	})
 	if why := recovery.Reason(err); why != "" { // for good: the cell goes on as where replay has nothing to say
-		a, err = answer{Prediction: proto.Prediction{Refused: why, Lesson: lessonOf(r)}}, nil
+		a = replayResult{Prediction: proto.Prediction{Refused: why, Lesson: lessonOf(r)}}
+		err = nil
 	}
 	if err == nil && a.doubt != nil {
 		err = pr.raise(ctx, a.doubt)
@@ -86,17 +87,17 @@ func findBorrowedAt(v registry.View, r plan.Replay) uint64 {
 	return v.AppliedIndex
 }
 
-// answer is what came of a replay: a prediction, and the doubt in a program that
+// replayResult is what came of a replay: a prediction, and the doubt in a program that
 // came up on the way, which is committed first: were it second, a crash in
 // between would lose it.
-type answer struct {
+type replayResult struct {
 	proto.Prediction
 	doubt *registry.SetProgram // nil for none
 }
 
 // predict reads what is to be replayed and sweeps it. A recording is first held
 // against the program that says what it should hold. It commits nothing.
-func (pr *Predictor) predict(ctx context.Context, r plan.Replay) (a answer, err error) {
+func (pr *Predictor) predict(ctx context.Context, r plan.Replay) (a replayResult, err error) {
 	switch {
 	case r.Program != "":
 		a.Prediction, err = pr.predictByProgram(ctx, r)
@@ -115,7 +116,7 @@ func (pr *Predictor) predict(ctx context.Context, r plan.Replay) (a answer, err 
 }
 
 // predictByRecording sweeps the program that a recording shows.
-func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay) (a answer, _ error) {
+func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay) (a replayResult, _ error) {
 	rec, err := pr.readUncapped(ctx, r.Trace.Digest)
 	reordered := false
 	if err == nil && r.Check != "" {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -38,7 +38,8 @@ func TestNoSweptSubsetGivesACapBelowABoundary(t *testing.T) {
 					if !slices.ContainsFunc(slices.Collect(maps.Keys(swept)), func(s envelope.Size) bool { return s.SeqLen >= length && s.Batch >= batch }) {
 						continue
 					}
-					r, _ := fleet.Recommend(quota.Question{Subject: quota.Subject{Workload: job.workload.Name, ChunkSize: job.chunk}, SeqLen: length, Batch: batch, Kind: proto.QuotaAllocator})
+					r, _ := fleet.Recommend(answer.Question{Subject: answer.Subject{Workload: job.workload.Name,
+						ChunkSize: job.chunk}, SeqLen: length, Batch: batch, Kind: proto.QuotaAllocator})
 					limit, need := r.AllocatorCap, tb.need(length, batch)
 					if formula, covered := capAt(formulas, length, batch); covered {
 						limit = min(limit, formula)

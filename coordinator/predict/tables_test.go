@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -71,7 +71,8 @@ func TestBuiltInModelAnswersBelowTheSweptRange(t *testing.T) {
 	swept[envelope.Size{SeqLen: 321, Batch: 8}] = tb.need(321, 8)
 	cell := proto.Cell{Workload: proto.Workload{Name: workloads.ESMFold, Params: workloads.Defaults(workloads.ESMFold)}, ChunkSize: 64}
 	_, fleet := fitBoundaries(t, newBench(t).predictor(), cell, swept, 0)
-	r, err := fleet.Recommend(quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, ChunkSize: 64}, SeqLen: 320, Batch: 8, Kind: proto.QuotaAllocator})
+	r, err := fleet.Recommend(answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, ChunkSize: 64},
+		SeqLen: 320, Batch: 8, Kind: proto.QuotaAllocator})
 	isOwn := r.Boundary == tb.need(320, 8) && r.Boundary >= tb.need(321, 8)*105/100
 	if err != nil || !isOwn || r.UpperBound {
 		t.Errorf("a boundary of %s from %s, want %s: %v", r.Boundary, r.Basis, tb.need(320, 8), err)

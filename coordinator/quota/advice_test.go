@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -12,8 +12,9 @@ import (
 // fits its own.
 func TestLoopsAsPeopleWriteThem(t *testing.T) {
 	a, family := carried(t)
-	ask := func(loop quota.Loop) proto.Bytes {
-		r, err := a.ForLoop(question(0, 1, anyOrigin), quota.Lengths{380, 400}, loop)
+	ask := func(loop answer.Loop) proto.Bytes {
+		r, err := a.Answer(
+			answer.Job{Question: question(0, 1, anyOrigin), Lengths: answer.Lengths{380, 400}, Loop: loop})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -24,11 +25,13 @@ func TestLoopsAsPeopleWriteThem(t *testing.T) {
 		r, err := family.Series(1, 0).Replay([]int{380, 400, 380, 400, 400, 380, 400, 400, 400, 400, 400, 400, 400, 400}, o)
 		return err == nil && !r.OOM
 	}
-	plain, keep := ask(quota.Loop{}), allocator.SeriesOptions{Keep: 12}
-	if kept := ask(quota.Loop{KeepResults: 12}); fits(plain, keep) || !fits(kept, keep) {
+	plain := ask(answer.Loop{})
+	keep := allocator.SeriesOptions{Keep: 12}
+	if kept := ask(answer.Loop{KeepResults: 12}); fits(plain, keep) || !fits(kept, keep) {
 		t.Errorf("kept results get %s, a plain loop %s", kept, plain)
 	}
-	if emptied := ask(quota.Loop{EmptyCache: true}); fits(emptied, allocator.SeriesOptions{KeepLast: true}) || !fits(emptied, allocator.SeriesOptions{EmptyCache: true}) {
+	if emptied := ask(answer.Loop{EmptyCache: true}); fits(emptied, allocator.SeriesOptions{KeepLast: true}) ||
+		!fits(emptied, allocator.SeriesOptions{EmptyCache: true}) {
 		t.Errorf("an emptied cache gets %s, a plain loop %s", emptied, plain)
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/largest"
 	"github.com/oomfleet/oomfleet/coordinator/internal/remedy"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -38,7 +38,7 @@ type Adviser struct {
 	// Index is kept from one question to the next. Without it, each question reads the whole view.
 	Index *Index
 	// At says how fresh View is. Every answer includes it.
-	At Stamp
+	At answer.Stamp
 	// Now is the current time, from which the age of each piece of evidence is computed.
 	Now time.Time
 	// Carried means that View holds the built-in measurements. They answer for any GPU and driver, with a warning.
@@ -76,12 +76,12 @@ func (a Adviser) finder() remedy.Finder {
 
 // ListDrivers returns the fleet's drivers for a GPU model that these full or shortened versions, or AllDrivers, mean.
 func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) []string {
-	return lists.Map(a.DriverLister()(names, origin, gpu), func(d Driver) string { return d.Version })
+	return lists.Map(a.DriverLister()(names, origin, gpu), func(d parts.Driver) string { return d.Version })
 }
 
 // DriverLister returns a ListDrivers that also names the offline GPUs that keep a driver in the list.
 // It calls Agents at most once, and serves one goroutine.
-func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu string) []Driver {
+func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu string) []parts.Driver {
 	return a.source().ListDrivers
 }
 
@@ -92,75 +92,52 @@ func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
 }
 
 // Recommend returns the quota for one run, from the best evidence that there is.
-func (a Adviser) Recommend(q Question) (Recommendation, error) {
+func (a Adviser) Recommend(q answer.Question) (answer.Recommendation, error) {
 	return a.source().Recommend(q, models.Options{})
 }
 
-// ForLoop returns the quota for a process that loads its model once and works through inputs of these lengths.
-// It ignores the question's own length.
-func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation, error) {
-	job := Job{Question: q, Lengths: lengths, Loop: loop}
-	return a.source().RecommendLoop(job, models.Options{})
-}
-
-// ForStream is ForLoop for a plain loop in some order.
-func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommendation, error) {
-	return a.ForLoop(q, lengths, Loop{Order: order})
-}
-
-// Answer is Recommend or ForLoop, with remedies if the question asks for advice.
-func (a Adviser) Answer(j Job) (Recommendation, error) {
+// Answer is Recommend for any job, also one that works through many inputs. It adds remedies if the question asks for
+// advice.
+func (a Adviser) Answer(j answer.Job) (answer.Recommendation, error) {
 	r, err := a.finder().Answer(j)
 	r.SweptVariables = a.ListSweptVariables(j.Question)
 	return r, err
 }
 
 // ListSweptVariables returns what Recommendation.SweptVariables has, also for a question without an answer.
-func (a Adviser) ListSweptVariables(q Question) []string { return a.source().ListSweptVariables(q) }
-
-// MaxSeqLen returns the largest length whose quota, margins included, is at most the given one.
-func (a Adviser) MaxSeqLen(q Question, quota proto.Bytes) (Largest, error) {
-	return largest.Find(a.source(), q, recommend.SeqLen, quota)
+func (a Adviser) ListSweptVariables(q answer.Question) []string {
+	return a.source().ListSweptVariables(q)
 }
 
-// MaxBatch returns the largest batch size whose quota, margins included, is at most the given one.
-func (a Adviser) MaxBatch(q Question, quota proto.Bytes) (Largest, error) {
-	return largest.Find(a.source(), q, recommend.Batch, quota)
-}
-
-// FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch. It adds remedies if the
-// question asks for advice. A limit of 0 means the question's card.
-func (a Adviser) FindLargest(q Question, limit proto.Bytes) (Largest, error) {
+// FindLargest returns the largest length whose quota, margins included, is within a limit, or the largest batch size
+// for a question without one. It adds remedies if the question asks for advice. A limit of 0 means the question's card.
+func (a Adviser) FindLargest(q answer.Question, limit proto.Bytes) (answer.Largest, error) {
 	return a.finder().FindLargest(q, limit)
-}
-
-// UsableMemory returns the memory of the card that a question names, or of the fleet's card.
-func (a Adviser) UsableMemory(q Question) (proto.Bytes, error) {
-	return a.source().UsableMemory(q)
 }
 
 // ReplicasOn returns how many copies of a run fit on a card with this much memory. 0 means the question's card, or else
 // the measured one.
-func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
+func (a Adviser) ReplicasOn(q answer.Question, card proto.Bytes) (answer.Replicas, error) {
 	if card < 0 {
-		return Replicas{}, answer.Refusef(BadQuestion, "card_memory_bytes is %d, and must not be negative", int64(card))
+		return answer.Replicas{}, answer.Refusef(answer.BadQuestion,
+			"card_memory_bytes is %d, and must not be negative", int64(card))
 	}
 	q.CardMemory = cmp.Or(card, q.CardMemory)
-	return a.CountReplicas(Job{Question: q})
+	return a.CountReplicas(answer.Job{Question: q})
 }
 
 // CountReplicas is ReplicasOn for any job, on the card that its question names.
-func (a Adviser) CountReplicas(j Job) (Replicas, error) {
+func (a Adviser) CountReplicas(j answer.Job) (answer.Replicas, error) {
 	f := a.finder()
 	r, err := f.Answer(j)
 	if err != nil {
-		return Replicas{}, err
+		return answer.Replicas{}, err
 	}
 	return f.Source.CountReplicas(j.Question, r)
 }
 
 // Compare answers two questions side by side. Both must have the same kind of quota and the same origin.
-func (a Adviser) Compare(one, other Question) (SideBySide, error) {
+func (a Adviser) Compare(one, other answer.Question) (answer.SideBySide, error) {
 	return a.source().Compare(one, other)
 }
 

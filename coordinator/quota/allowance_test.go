@@ -3,7 +3,7 @@ package quota_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
@@ -12,8 +12,8 @@ import (
 )
 
 func TestOnlyComparedCardsGetASmallerMargin(t *testing.T) {
-	marginOn := func(workload, gpu string) (proto.Bytes, quota.Recommendation) {
-		r := askBuiltIn(t, quota.Subject{Workload: workload, GPU: gpu}, 384, "2.15")
+	marginOn := func(workload, gpu string) (proto.Bytes, answer.Recommendation) {
+		r := askBuiltIn(t, answer.Subject{Workload: workload, GPU: gpu}, 384, "2.15")
 		return sizing.Margins(r.Margins).Total(sizing.OtherGPU), r
 	}
 	// The virtual sweep of docs/measured/virtual.md certified 11,004 MiB.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 // The leader's loop and each pull of a formula ask without a library, and often the same questions.
@@ -13,7 +14,7 @@ func TestAnIndexKeepsTheReplaysOfABuiltInModel(t *testing.T) {
 	adviser.Carried = true
 	unswept := question(333, 1, anyOrigin)
 	first, err := adviser.Recommend(unswept)
-	if err != nil || first.Basis != quota.BasisProgram {
+	if err != nil || first.Basis != answer.BasisProgram {
 		t.Fatalf("the first answer is from a %q: %v", first.Basis, err)
 	}
 

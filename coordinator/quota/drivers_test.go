@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -21,10 +22,11 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 		}
 		return agents
 	}}
-	question := func(driver string, length, chunk int) quota.Question {
-		return quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: driver, ChunkSize: chunk}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}
+	question := func(driver string, length, chunk int) answer.Question {
+		return answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: driver, ChunkSize: chunk},
+			SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}
 	}
-	must := func(r quota.Recommendation, err error) quota.Recommendation {
+	must := func(r answer.Recommendation, err error) answer.Recommendation {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -59,7 +61,7 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 		t.Error("an answer was carried over for a question that names one driver")
 	}
 	stream := func(driver string) proto.Bytes {
-		return must(a.ForStream(question(driver, 0, 0), quota.Lengths{200}, quota.AnyOrder)).Reserve
+		return must(a.Answer(answer.Job{Question: question(driver, 0, 0), Lengths: answer.Lengths{200}})).Reserve
 	}
 	if all, old := stream("all"), stream(older); all != old+quotatest.Offset {
 		t.Errorf("many inputs: %s, and %s under the old driver", all, old)
@@ -87,8 +89,9 @@ func TestUnfinishedSweepKeepsTheRefusal(t *testing.T) {
 	w.Add("new", cell)
 	w.Settle(cell, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: 20 * proto.GiB}})
 	a := quota.Adviser{View: w.View(), Library: w.Library()}
-	_, err := a.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 500, Batch: 4, Kind: proto.QuotaAllocator})
-	if refused, ok := errors.AsType[*quota.Refusal](err); !ok || refused.Code != quota.OutsideDomain {
+	_, err := a.Recommend(answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 500,
+		Batch: 4, Kind: proto.QuotaAllocator})
+	if refused, ok := errors.AsType[*answer.Refusal](err); !ok || refused.Code != answer.OutsideDomain {
 		t.Error(err)
 	}
 }

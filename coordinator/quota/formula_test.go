@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	answers "github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
@@ -35,7 +36,7 @@ func withRecord(a quota.Adviser, c proto.Cell, r registry.Record) quota.Adviser 
 	return a
 }
 
-func mustRecommend(t *testing.T, a quota.Adviser, q quota.Question) quota.Recommendation {
+func mustRecommend(t *testing.T, a quota.Adviser, q answer.Question) answer.Recommendation {
 	t.Helper()
 	r, err := a.Recommend(q)
 	if err != nil || r.Boundary+sizing.Margins(r.Margins).Total() != r.Quota {
@@ -44,7 +45,7 @@ func mustRecommend(t *testing.T, a quota.Adviser, q quota.Question) quota.Recomm
 	return r
 }
 
-func hasNote(r quota.Recommendation, text string) bool {
+func hasNote(r answer.Recommendation, text string) bool {
 	return slices.ContainsFunc(r.Messages(), func(note string) bool { return strings.Contains(note, text) })
 }
 
@@ -60,7 +61,7 @@ func TestAQuotaOnlyWarnsOfAFormulaBelowItsBoundary(t *testing.T) {
 		}
 	}
 	// The fleet has no memory model of its own for batches.
-	if r := mustRecommend(t, a, question(130, 2)); r.Basis != quota.BasisProgram || r.Quota > plain.Quota {
+	if r := mustRecommend(t, a, question(130, 2)); r.Basis != answer.BasisProgram || r.Quota > plain.Quota {
 		t.Errorf("a batch: %s from %s", r.Quota, r.Basis)
 	}
 }
@@ -69,11 +70,11 @@ func TestAModelThatMissesATestedCellIsNotUsed(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	higher := mustRecommend(t, a, question(300, 1)).Boundary * 11 / 10
 	a = withRecord(a, quotatest.Cell(300, 1, 0), registry.Record{Settled: &registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: higher}}})
-	if r := mustRecommend(t, a, question(302, 1)); r.Basis == quota.BasisProgram || !hasNote(r, "was not used") {
+	if r := mustRecommend(t, a, question(302, 1)); r.Basis == answer.BasisProgram || !hasNote(r, "was not used") {
 		t.Errorf("%s from %s; %q", r.Quota, r.Basis, r.Messages())
 	}
-	_, err := a.ForLoop(question(1, 1), quota.Lengths{200, 302}, quota.Loop{})
-	wantRefusal(t, err, quota.NotCovered, "does not predict")
+	_, err := a.Answer(answer.Job{Question: question(1, 1), Lengths: answer.Lengths{200, 302}})
+	wantRefusal(t, err, answer.NotCovered, "does not predict")
 }
 
 func TestAFailedRunRaisesTheAnswer(t *testing.T) {
@@ -83,7 +84,8 @@ func TestAFailedRunRaisesTheAnswer(t *testing.T) {
 	failed := withRecord(a, quotatest.Cell(300, 1, 0), registry.Record{Settled: &registry.Settlement{State: proto.CellFailed},
 		Runs: []registry.Run{{Kind: proto.TaskProbe, Quota: before.Quota, Outcome: proto.OutcomeOOMQuota}}})
 	for name, b := range map[string]quota.Adviser{"a model": failed, "a formula": withFormula(failed, before.Quota, proto.LimitModel{Checked: &proto.Checked{}})} {
-		for _, q := range []quota.Question{question(300, 1), question(300, 1, bare), question(300, 1, device), question(300, 1, func(q *quota.Question) { q.Driver = quotatest.Driver + "," })} {
+		for _, q := range []answer.Question{question(300, 1), question(300, 1, bare), question(300, 1, device),
+			question(300, 1, func(q *answer.Question) { q.Driver = quotatest.Driver + "," })} {
 			if r := mustRecommend(t, b, q); r.AllocatorCap <= before.Quota || !hasNote(r, "ran out of memory") {
 				t.Errorf("%s, %s quota: the cap is %s after a failure under %s", name, q.Kind, r.AllocatorCap, before.Quota)
 			}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	replays "github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -37,8 +38,9 @@ func TestIndexChangesNoAnswer(t *testing.T) {
 				if !isSame || missesOwn || missesLarger {
 					t.Errorf("%+v: %+v, %v; want %+v, %v, a boundary of %s", q, got, err, want, wantErr, own)
 				}
-				longest, err := kept.MaxSeqLen(q, given)
-				if want, wantErr := fresh.MaxSeqLen(q, given); !reflect.DeepEqual(longest, want) || !reflect.DeepEqual(err, wantErr) || longest.At.Quota > given {
+				longest, err := kept.FindLargest(q, given)
+				if want, wantErr := fresh.FindLargest(q, given); !reflect.DeepEqual(longest, want) ||
+					!reflect.DeepEqual(err, wantErr) || longest.At.Quota > given {
 					t.Errorf("in %s: length %d, %v; want %d, %v", given, longest.Value, err, want.Value, wantErr)
 				}
 				for q.SeqLen = longest.Value + 1; q.SeqLen <= 40; q.SeqLen++ {
@@ -46,7 +48,7 @@ func TestIndexChangesNoAnswer(t *testing.T) {
 					if r.Quota > given {
 						break // a result stands for all shorter lengths, so it reaches no further
 					}
-					if r.Basis == quota.BasisBoundary {
+					if r.Basis == answer.BasisBoundary {
 						t.Errorf("in %s: length %d, though probes passed at %d", given, longest.Value, q.SeqLen)
 					}
 				}

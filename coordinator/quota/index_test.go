@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	replays "github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -58,7 +59,7 @@ func history(random *rand.Rand) []registry.View {
 }
 
 // scanned looks at every record. It returns the boundary of the question's own cell or 0, and whether a larger cell has one.
-func scanned(view registry.View, q quota.Question) (own proto.Bytes, larger bool) {
+func scanned(view registry.View, q answer.Question) (own proto.Bytes, larger bool) {
 	for _, r := range view.Records.All() {
 		c := r.Cell
 		switch {
@@ -80,7 +81,7 @@ func TestQuestionReadsWhatChangedAndNoMore(t *testing.T) {
 	var reads atomic.Int64
 	a.View.Records = a.View.Records.With(nth(7, 2)).Counting(&reads)
 	// The cells up to length 4100 fit, but the estimates between them do not.
-	r, err := a.MaxSeqLen(question(0, 1), 202*proto.GiB+102*proto.MiB)
+	r, err := a.FindLargest(question(0, 1), 202*proto.GiB+102*proto.MiB)
 	isQuick := r.Asked <= 16 && reads.Load() == 1
 	if err != nil || r.Value != 4000 || !isQuick {
 		t.Errorf("length %d after a look at %d lengths and %d records: %v", r.Value, r.Asked, reads.Load(), err)
@@ -93,7 +94,8 @@ func TestReplaysAreKept(t *testing.T) {
 	again.Library = lost()
 	first.Library.Answers = &replays.Answers{}
 	again.Library.Answers = first.Library.Answers
-	for _, q := range []quota.Question{question(448, 1), question(448, 1, process), question(448, 1, split), question(449, 1), question(384, 1, split)} {
+	for _, q := range []answer.Question{question(448, 1), question(448, 1, process), question(448, 1, split),
+		question(449, 1), question(384, 1, split)} {
 		want, _ := plain.Recommend(q)
 		for _, a := range []quota.Adviser{first, again} {
 			if got, err := a.Recommend(q); err != nil || !reflect.DeepEqual(got, want) {
@@ -130,8 +132,9 @@ func BenchmarkQuestions(b *testing.B) {
 			return a.Recommend(question(384, 1))
 		})
 		run("unprobed", func() (any, error) { return a.Recommend(question(448, 1)) })
-		run("max-seq-len-program", func() (any, error) { return a.MaxSeqLen(question(0, 1), 24*proto.GiB) })
-		run("max-seq-len-cells", func() (any, error) { return a.MaxSeqLen(question(0, 1), 202*proto.GiB+102*proto.MiB) })
+		run("max-seq-len-program", func() (any, error) { return a.FindLargest(question(0, 1), 24*proto.GiB) })
+		run("max-seq-len-cells",
+			func() (any, error) { return a.FindLargest(question(0, 1), 202*proto.GiB+102*proto.MiB) })
 		run("no-index", func() (any, error) { return quota.Adviser{View: a.View}.Recommend(question(384, 1)) })
 	}
 }

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func underDriver(driver string) func(*quota.Question) {
-	return func(q *quota.Question) { q.Driver = driver }
+func underDriver(driver string) func(*answer.Question) {
+	return func(q *answer.Question) { q.Driver = driver }
 }
 
 func TestOfflineGPUsKeepTheirDriverAndAreNamed(t *testing.T) {
@@ -51,17 +52,18 @@ func TestAllDriversNamesEveryGPUModel(t *testing.T) {
 		a = withRecord(a, cell, bisected(11*proto.GiB))
 	}
 	_, err := a.Recommend(question(384, 1, underDriver("all")))
-	wantRefusal(t, err, quota.Ambiguous, "NVIDIA H200; RTX 4070; RTX 5090")
+	wantRefusal(t, err, answer.Ambiguous, "NVIDIA H200; RTX 4070; RTX 5090")
 }
 
 func TestASizeThatFilledTheCardDoesNotFit(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	filled := registry.Record{Settled: &registry.Settlement{State: proto.CellFailed}, Runs: []registry.Run{{Kind: proto.TaskRecord, Outcome: proto.OutcomeOOMDevice}}}
 	a = withRecord(withRecord(a, quotatest.Cell(384, 2, 0), filled), quotatest.Cell(300, 1, 0), filled)
-	for _, q := range []quota.Question{question(384, 2), question(384, 2, func(q *quota.Question) { q.Extrapolate = true }),
+	for _, q := range []answer.Question{question(384, 2),
+		question(384, 2, func(q *answer.Question) { q.Extrapolate = true }),
 		question(300, 1), question(300, 1, device), question(300, 1, underDriver("all"))} {
 		_, err := a.Recommend(q)
-		wantRefusal(t, err, quota.NothingFits, "does not fit the NVIDIA H200")
+		wantRefusal(t, err, answer.NothingFits, "does not fit the NVIDIA H200")
 	}
 }
 
@@ -87,7 +89,7 @@ func TestAnswersRestOnTheEarlierMeasurementUntilTheNewOneSettles(t *testing.T) {
 	}{{nil, 9}, {bisected(10 * proto.GiB).Settled, 10}, {nil, 9}} {
 		a = withRecord(a, cell, registry.Record{Earlier: earlier, Settled: step.settled})
 		if r := mustRecommend(t, a, question(100, 3)); r.Boundary != step.want*proto.GiB ||
-			r.Basis != quota.BasisBoundary {
+			r.Basis != answer.BasisBoundary {
 			t.Errorf("step %d: %s from %s", i, r.Boundary, r.Basis)
 		}
 	}

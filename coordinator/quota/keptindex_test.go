@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -46,9 +47,9 @@ func findFormulas(a quota.Adviser, request formulalookup.Request) (formulalookup
 
 // drawQuestions returns one of each kind about the same job.
 func (r *randomRegistry) drawQuestions() map[string]asker {
-	driver := anyOf(r, madeUpDrivers[0], madeUpDrivers[0], madeUpDrivers[1], quota.AllDrivers, "")
-	q := quota.Question{
-		Subject: quota.Subject{Workload: madeUpJob, Driver: driver, Env: r.drawEnv()},
+	driver := anyOf(r, madeUpDrivers[0], madeUpDrivers[0], madeUpDrivers[1], answer.AllDrivers, "")
+	q := answer.Question{
+		Subject: answer.Subject{Workload: madeUpJob, Driver: driver, Env: r.drawEnv()},
 		SeqLen:  anyOf(r, 10*(1+r.IntN(5)), 5+r.IntN(55)),
 		Batch:   anyOf(r, 1, 1, 2, 3, 4, 5),
 		Kind:    anyOf(r, proto.QuotaAllocator, proto.QuotaAllocator, proto.QuotaProcess),
@@ -61,7 +62,7 @@ func (r *randomRegistry) drawQuestions() map[string]asker {
 	pin.Revision = 1 + r.IntN(2)
 	return map[string]asker{
 		"quota":       func(a quota.Adviser) string { return describeAnswer(a.Recommend(q)) },
-		"max-seq-len": func(a quota.Adviser) string { return describeAnswer(a.MaxSeqLen(q, limit)) },
+		"max-seq-len": func(a quota.Adviser) string { return describeAnswer(a.FindLargest(q, limit)) },
 		"formula":     func(a quota.Adviser) string { return describeAnswer(findFormulas(a, formula)) },
 		"pin":         func(a quota.Adviser) string { return describeAnswer(findFormulas(a, pin)) },
 	}

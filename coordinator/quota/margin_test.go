@@ -3,7 +3,7 @@ package quota_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -14,7 +14,8 @@ import (
 func TestMargin(t *testing.T) {
 	w := quotatest.New(t, traces)
 	a := adviser(w)
-	for name, q := range map[string]quota.Question{"plain": question(384, 1), "chunked": question(512, 1, chunk64), "process": question(384, 1, process)} {
+	for name, q := range map[string]answer.Question{"plain": question(384, 1), "chunked": question(512, 1, chunk64),
+		"process": question(384, 1, process)} {
 		r, err := a.Recommend(q)
 		if err != nil {
 			t.Fatal(err)
@@ -43,7 +44,7 @@ func TestMargin(t *testing.T) {
 	}
 	wanted = -1
 	_, err := a.Recommend(q)
-	wantRefusal(t, err, quota.BadQuestion, "margin_bytes is -1")
+	wantRefusal(t, err, answer.BadQuestion, "margin_bytes is -1")
 }
 
 // TestBandOfABisectedCell: a bisection found a lower edge, and replay knows of a

@@ -3,7 +3,7 @@ package quota_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -15,7 +15,8 @@ func TestBothNumbers(t *testing.T) {
 	w := quotatest.New(t, traces)
 	_, meta := w.Events(384, 1, 0)
 	outside, _ := meta.OutsideAllocator()
-	for name, kind := range map[string]func(*quota.Question){"allocator": func(*quota.Question) {}, "process": process, "device": device} {
+	for name, kind := range map[string]func(*answer.Question){"allocator": func(*answer.Question) {},
+		"process": process, "device": device} {
 		r, err := adviser(w).Recommend(question(384, 1, kind))
 		if err != nil {
 			t.Fatal(err)

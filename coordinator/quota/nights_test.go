@@ -6,7 +6,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 var lower = flag.Bool("lower", false, "with -v, print how many nights fail under lower quotas")
@@ -18,16 +18,17 @@ func TestNightsAtTheStreamsQuota(t *testing.T) {
 	a, family := carried(t)
 	for _, c := range []struct {
 		lengths string
-		order   quota.Order
-		edit    func(*quota.Question)
+		order   answer.Order
+		edit    func(*answer.Question)
 	}{
-		{"60..384", quota.AnyOrder, anyOrigin}, {"60..384", quota.LongestFirst, anyOrigin}, {"60..384", quota.AnyOrder, expandable},
-		{"100..700", quota.AnyOrder, anyOrigin}, {"300..512", quota.AnyOrder, chunk64},
+		{"60..384", answer.AnyOrder, anyOrigin}, {"60..384", answer.LongestFirst, anyOrigin},
+		{"60..384", answer.AnyOrder, expandable},
+		{"100..700", answer.AnyOrder, anyOrigin}, {"300..512", answer.AnyOrder, chunk64},
 	} {
-		lengths, _ := quota.ParseLengths(c.lengths)
+		lengths, _ := answer.ParseLengths(c.lengths)
 		q := question(lengths[len(lengths)-1], 1, anyOrigin, c.edit)
 		one, _ := a.Recommend(q)
-		r, err := a.ForStream(q, lengths, c.order)
+		r, err := a.Answer(answer.Job{Question: q, Lengths: lengths, Loop: answer.Loop{Order: c.order}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,12 +7,13 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // recommendFromRuns imports rows of a length and a peak in GiB, and asks for length 600.
-func recommendFromRuns(t *testing.T, rows string) quota.Recommendation {
+func recommendFromRuns(t *testing.T, rows string) answer.Recommendation {
 	t.Helper()
 	table, err := runtable.Read([]byte("tokens,peak_reserved_gib\n"+rows), runtable.Options{Workload: "w"})
 	if err != nil {
@@ -24,8 +25,8 @@ func recommendFromRuns(t *testing.T, rows string) quota.Recommendation {
 	}
 	set := &registry.CoefficientSet{Key: registry.KeyOf(models[0]), Models: models}
 	view := registry.View{Coefficients: map[registry.GroupKey]*registry.CoefficientSet{set.Key: set}}
-	r, err := quota.Adviser{View: view}.Recommend(quota.Question{
-		Subject: quota.Subject{Workload: "w"},
+	r, err := quota.Adviser{View: view}.Recommend(answer.Question{
+		Subject: answer.Subject{Workload: "w"},
 		SeqLen:  600,
 		Batch:   1,
 		Kind:    proto.QuotaAllocator,

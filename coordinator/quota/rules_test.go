@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
@@ -12,9 +12,10 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func askBuiltIn(t *testing.T, subject quota.Subject, length int, torch string) quota.Recommendation {
+func askBuiltIn(t *testing.T, subject answer.Subject, length int, torch string) answer.Recommendation {
 	t.Helper()
-	r, err := builtIn(t).Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaProcess, Torch: torch})
+	r, err := builtIn(t).Recommend(
+		answer.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaProcess, Torch: torch})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,7 @@ func TestMarginsCoverOtherScripts(t *testing.T) {
 		{sizing.OtherInputs, model, 256, "", "2.15"},
 		{sizing.Workspaces, model.WithSmallWorkspace(), 554, "T4", "2.11"},
 	} {
-		r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold, GPU: c.gpu, ChunkSize: 64}, c.length, c.torch)
+		r := askBuiltIn(t, answer.Subject{Workload: workloads.ESMFold, GPU: c.gpu, ChunkSize: 64}, c.length, c.torch)
 		program, err := c.script.Family().At(c.length, 1, 64)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +51,8 @@ func TestMarginsCoverOtherScripts(t *testing.T) {
 
 // Torch 2.15 is replayed, and needs less here than real runs on 2.11 did.
 func TestReplayedAnswerCoversRealRuns(t *testing.T) {
-	q := quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator}
+	q := answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, ChunkSize: 64}, SeqLen: 384, Batch: 1,
+		Kind: proto.QuotaAllocator}
 	measured, errMeasured := builtIn(t).Recommend(q)
 	q.Torch = "2.15"
 	r, err := builtIn(t).Recommend(q)
@@ -65,7 +67,7 @@ func TestReplayedAnswerCoversRealRuns(t *testing.T) {
 }
 
 func TestLoopsAllowForOrdersThatWereNotReplayed(t *testing.T) {
-	r := wholeJob{question: quota.Question{Torch: "2.11"}, lengths: []int{100, 150, 384}}.ask(t)
+	r := wholeJob{question: answer.Question{Torch: "2.11"}, lengths: []int{100, 150, 384}}.ask(t)
 	if stranded := r.Boundary - r.Stream.Alone; stranded == 0 ||
 		sizing.Margins(r.Margins).Total(sizing.InputOrders) < stranded/2 {
 		t.Errorf("replayed orders need %s more than the longest input, and the margins are %s",
@@ -74,7 +76,7 @@ func TestLoopsAllowForOrdersThatWereNotReplayed(t *testing.T) {
 }
 
 func TestHopperGPUsGetNoMarginForASmallerWorkspace(t *testing.T) {
-	r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold, GPU: "H100", ChunkSize: 64}, 554, "2.11")
+	r := askBuiltIn(t, answer.Subject{Workload: workloads.ESMFold, GPU: "H100", ChunkSize: 64}, 554, "2.11")
 	if margins := sizing.Margins(r.Margins); margins.Total(sizing.Workspaces) > 0 || !r.IsBorrowed() {
 		t.Errorf("the warnings are %q, and the margins %s", r.Messages(), margins)
 	}
@@ -82,12 +84,12 @@ func TestHopperGPUsGetNoMarginForASmallerWorkspace(t *testing.T) {
 
 func TestUpperBoundsLeaveRoom(t *testing.T) {
 	folder, _ := workloads.Open(workloads.ESMFold2, nil)
-	r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold2}, 60, "2.11")
+	r := askBuiltIn(t, answer.Subject{Workload: workloads.ESMFold2}, 60, "2.11")
 	if got := sizing.Margins(r.Margins).Total(sizing.OtherInputs); got != folder.ResidueMargin(60, 1) {
 		t.Errorf("any protein gets %s more than tryptophans", got)
 	}
 	model, _ := workloads.Open(workloads.ESMFold, nil)
-	r = askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold}, 5000, "2.11")
+	r = askBuiltIn(t, answer.Subject{Workload: workloads.ESMFold}, 5000, "2.11")
 	if tensors := model.PeakAllocated(5000, 1, 0); r.Boundary < tensors/4*5 {
 		t.Errorf("a run that is too large to replay gets %s for %s of tensors", r.Boundary, tensors)
 	}
@@ -105,7 +107,7 @@ func TestConvertedBoundaryCoversTheLastPage(t *testing.T) {
 	a := adviser(w)
 	a.Library = lost()
 	r, err := a.Recommend(q)
-	if err != nil || r.Basis != quota.BasisTranslated {
+	if err != nil || r.Basis != answer.BasisTranslated {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	if covered := r.Quota - sizing.Margins(r.Margins).Total(sizing.Script, sizing.OutsidePyTorch, sizing.Addresses); covered < boundary+page+r.Outside {
@@ -114,9 +116,11 @@ func TestConvertedBoundaryCoversTheLastPage(t *testing.T) {
 }
 
 func TestLoopGetsNoLowerCapThanItsLargestInput(t *testing.T) {
-	a, q := builtIn(t), quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold}, SeqLen: 40, Batch: 1, Kind: proto.QuotaAllocator, Torch: "2.11"}
+	a := builtIn(t)
+	q := answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold}, SeqLen: 40, Batch: 1,
+		Kind: proto.QuotaAllocator, Torch: "2.11"}
 	alone, errAlone := a.Recommend(q)
-	loop, err := a.ForLoop(q, quota.Lengths{40}, quota.Loop{EmptyCache: true})
+	loop, err := a.Answer(answer.Job{Question: q, Lengths: answer.Lengths{40}, Loop: answer.Loop{EmptyCache: true}})
 	if err != nil || errAlone != nil || loop.Quota < alone.Quota {
 		t.Errorf("one input gets %s (%v), and a loop over it %s (%v)", alone.Quota, errAlone, loop.Quota, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/proto"
@@ -153,11 +154,11 @@ func (r largeRegistry) takeResult() {
 func (s shape) listQuestions() map[string]func(quota.Adviser) error {
 	env := nthEnv(max(1, s.settings) - 1)
 	askQuota := func(length int, driver string) func(quota.Adviser) error {
-		q := quota.Question{SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}
-		q.Subject = quota.Subject{Workload: madeUpJob, Driver: driver, Env: env}
+		q := answer.Question{SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}
+		q.Subject = answer.Subject{Workload: madeUpJob, Driver: driver, Env: env}
 		return func(a quota.Adviser) (err error) {
 			if length == 0 {
-				_, err = a.MaxSeqLen(q, madeUpNeed(55, 1))
+				_, err = a.FindLargest(q, madeUpNeed(55, 1))
 			} else {
 				_, err = a.Recommend(q)
 			}
@@ -176,11 +177,11 @@ func (s shape) listQuestions() map[string]func(quota.Adviser) error {
 	}
 	return map[string]func(quota.Adviser) error{
 		"recorded size":  askQuota(60, madeUpDrivers[0]),
-		"swept size":     askQuota(62, quota.AllDrivers),
-		"other size":     askQuota(63, quota.AllDrivers),
+		"swept size":     askQuota(62, answer.AllDrivers),
+		"other size":     askQuota(63, answer.AllDrivers),
 		"unswept driver": askQuota(62, madeUpDrivers[0]+",600.1"),
-		"max-seq-len":    askQuota(0, quota.AllDrivers),
-		"formula":        askFormula(0, quota.AllDrivers),
+		"max-seq-len":    askQuota(0, answer.AllDrivers),
+		"formula":        askFormula(0, answer.AllDrivers),
 		"pin":            askFormula(1, madeUpDrivers[0]),
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -25,7 +26,7 @@ func TestNewestTextOfACommandAnswers(t *testing.T) {
 	}
 	a := adviserOf(text("old.py", proto.GiB, "first", "reverted"), text("new.py", 2*proto.GiB, "edited"))
 	a.View.Sweeps = map[proto.MatrixID]*registry.Sweep{}
-	q := question(100, 1, func(q *quota.Question) { q.Workload = "fold" })
+	q := question(100, 1, func(q *answer.Question) { q.Workload = "fold" })
 	for i, id := range []proto.MatrixID{"first", "edited", "reverted"} {
 		a.View.Sweeps[id] = &registry.Sweep{Submission: registry.Submission{Index: uint64(1 + i)}}
 		if r, err := a.Recommend(q); err != nil || r.Boundary != proto.Bytes(1+i%2)*proto.GiB {
@@ -58,7 +59,7 @@ func TestOneReserveForEveryKind(t *testing.T) {
 	a, _ := carried(t)
 	for _, length := range []int{256, 384, 500, 512} {
 		plain, err := a.Recommend(question(length, 1, anyOrigin))
-		for _, kind := range []func(*quota.Question){process, device} {
+		for _, kind := range []func(*answer.Question){process, device} {
 			if r, _ := a.Recommend(question(length, 1, anyOrigin, kind)); err != nil || r.Needs != plain.Needs {
 				t.Errorf("length %d: %+v for a %s quota, else %+v: %v", length, r.Needs, r.QuotaKind, plain.Needs, err)
 			}
@@ -69,10 +70,11 @@ func TestOneReserveForEveryKind(t *testing.T) {
 func TestSettingsByVersionOfTorch(t *testing.T) {
 	c := quotatest.Cell(100, 1, 0)
 	c.Env = map[string]string{allocator.EnvConf: "throw_on_cudamalloc_oom:True"}
-	record, q := certified(c, proto.GiB, 1), question(100, 1, func(q *quota.Question) { q.Env = c.Env })
+	record := certified(c, proto.GiB, 1)
+	q := question(100, 1, func(q *answer.Question) { q.Env = c.Env })
 	record.Settled.Boundary.NoRetry, record.Runs[0].Stack.Torch = 2*proto.GiB, "2.11.0"
 	_, err := adviserOf(record).Recommend(q)
-	wantRefusal(t, err, quota.BadQuestion, "needs torch 2.12")
+	wantRefusal(t, err, answer.BadQuestion, "needs torch 2.12")
 	record.Runs[0].Stack.Torch = "2.12.1"
 	if r, err := adviserOf(record).Recommend(q); err != nil || r.Boundary != proto.GiB ||
 		!has(r.Messages(), "under a cap it retries") {
@@ -86,7 +88,7 @@ func TestBorrowedAnswerLendsNoMemory(t *testing.T) {
 	q := question(384, 1, anyOrigin)
 	q.GPU = "Unlisted 9000"
 	_, err := a.ReplicasOn(q, 0)
-	wantRefusal(t, err, quota.BadQuestion, "with card_memory")
+	wantRefusal(t, err, answer.BadQuestion, "with card_memory")
 	q.GPU, q.Driver = "H200", "999.1"
 	if r, err := a.ReplicasOn(q, 0); err != nil || r.Replicas != 12 || !r.At.IsBorrowed() {
 		t.Errorf("the same card under another driver holds %d: %v", r.Replicas, err)
@@ -102,7 +104,7 @@ func TestSearchPassesASingleRow(t *testing.T) {
 		r, _ := a.Recommend(q)
 		most = max(most, r.Quota)
 	}
-	if r, err := a.MaxSeqLen(q, most); err != nil || r.Value < 580 {
+	if r, err := a.FindLargest(q, most); err != nil || r.Value < 580 {
 		t.Errorf("%s hold length %d: %v", most, r.Value, err)
 	}
 }
@@ -111,5 +113,5 @@ func TestImportedRunsWithoutProcessPeaks(t *testing.T) {
 	a, q := stored(1<<30, "")
 	device(&q)
 	_, err := a.Recommend(q)
-	wantRefusal(t, err, quota.NotCovered, "import process peaks too")
+	wantRefusal(t, err, answer.NotCovered, "import process peaks too")
 }

@@ -8,19 +8,19 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestStream(t *testing.T) {
 	a, family := carried(t)
-	lengths, _ := quota.ParseLengths("60..256")
-	r, err := a.ForStream(question(0, 1, anyOrigin), lengths, quota.AnyOrder)
+	lengths, _ := answer.ParseLengths("60..256")
+	r, err := a.Answer(answer.Job{Question: question(0, 1, anyOrigin), Lengths: lengths})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := r.Stream
-	isReplayed := r.Basis == quota.BasisStream && s.StandIns == 36 && s.Flushes != 0
+	isReplayed := r.Basis == answer.BasisStream && s.StandIns == 36 && s.Flushes != 0
 	needsMore := s.Alone == 9214*proto.MiB && r.Boundary > s.Alone
 	addsUp := r.Quota == r.Boundary+r.Margin && r.AllocatorCap == r.Quota && r.Reserve > r.Quota
 	isRight := isReplayed && needsMore && addsUp
@@ -37,24 +37,27 @@ func TestStream(t *testing.T) {
 		}
 	}
 	a.Stop = func() bool { return true } // no replay gets anywhere
-	if again, err := a.ForStream(question(0, 1, anyOrigin), lengths, quota.AnyOrder); err != nil || !reflect.DeepEqual(again, r) {
+	if again, err := a.Answer(answer.Job{Question: question(0, 1, anyOrigin), Lengths: lengths}); err != nil ||
+		!reflect.DeepEqual(again, r) {
 		t.Errorf("the answer was not kept: %v", err)
 	}
-	if _, err := a.ForStream(question(0, 1, anyOrigin), lengths, quota.LongestFirst); err == nil {
+	if _, err := a.Answer(answer.Job{Question: question(0, 1, anyOrigin), Lengths: lengths,
+		Loop: answer.Loop{Order: answer.LongestFirst}}); err == nil {
 		t.Error("another order got the kept answer")
 	}
 	a.Stop = nil
-	sorted, err := a.ForStream(question(0, 1, anyOrigin, bare, device), lengths, quota.LongestFirst)
+	sorted, err := a.Answer(answer.Job{Question: question(0, 1, anyOrigin, bare, device), Lengths: lengths,
+		Loop: answer.Loop{Order: answer.LongestFirst}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if sorted.Quota != sorted.Boundary || sorted.Reserve >= r.Reserve || *sorted.NoRetry >= *r.NoRetry {
 		t.Errorf("%+v, %v", sorted, err)
 	}
-	_, err = a.ForStream(question(0, 1, anyOrigin), quota.Lengths{100, 9000}, quota.AnyOrder)
-	wantRefusal(t, err, quota.OutsideDomain, "not within 96 to 2560")
+	_, err = a.Answer(answer.Job{Question: question(0, 1, anyOrigin), Lengths: answer.Lengths{100, 9000}})
+	wantRefusal(t, err, answer.OutsideDomain, "not within 96 to 2560")
 	// The fleet has no memory model of its own for batches.
-	batched, err := a.ForStream(question(0, 2, anyOrigin), lengths, quota.AnyOrder)
+	batched, err := a.Answer(answer.Job{Question: question(0, 2, anyOrigin), Lengths: lengths})
 	if err != nil || batched.Quota <= r.Quota || !strings.Contains(batched.Evidence[0].Detail, "built-in") {
 		t.Errorf("at batch 2: %+v, %v", batched, err)
 	}

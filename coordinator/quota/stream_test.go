@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -27,11 +28,16 @@ func carried(t *testing.T) (quota.Adviser, *allocator.Family) {
 	return quota.Adviser{View: view, Index: &quota.Index{}, Library: quota.Library{Family: func(proto.Digest) (*allocator.Family, error) { return family, nil }}}, family
 }
 
-func anyOrigin(q *quota.Question) { q.Origin, q.Driver = "", "" }
+func anyOrigin(q *answer.Question) {
+	q.Origin = ""
+	q.Driver = ""
+}
 
 // failingNights replays jobs of 100 inputs that no answer has seen, under other
 // addresses too, and counts those that run out of memory under a cap.
-func failingNights(t *testing.T, family *allocator.Family, r quota.Recommendation, limit proto.Bytes, nights int) (failed int) {
+func failingNights(
+	t *testing.T, family *allocator.Family, r answer.Recommendation, limit proto.Bytes, nights int,
+) (failed int) {
 	t.Helper()
 	random, series := rand.New(rand.NewPCG(7, 7)), family.Series(r.Batch, r.ChunkSize)
 	settings, _ := allocator.SettingsFromEnv(r.Env)
@@ -43,7 +49,7 @@ func failingNights(t *testing.T, family *allocator.Family, r quota.Recommendatio
 				lengths = slices.Insert(lengths, random.IntN(len(lengths)+1), n)
 			}
 		}
-		if r.Stream.Order == quota.LongestFirst {
+		if r.Stream.Order == answer.LongestFirst {
 			slices.SortFunc(lengths, func(a, b int) int { return b - a })
 		} else if night%5 == 4 {
 			slices.Sort(lengths)
@@ -67,7 +73,7 @@ func TestOneInputsQuotaHoldsNoStream(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	both, err := a.ForStream(question(0, 1, anyOrigin), quota.Lengths{200, 512}, quota.AnyOrder)
+	both, err := a.Answer(answer.Job{Question: question(0, 1, anyOrigin), Lengths: answer.Lengths{200, 512}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +87,7 @@ func TestOneInputsQuotaHoldsNoStream(t *testing.T) {
 func TestParseLengths(t *testing.T) {
 	for text, want := range map[string]string{"60..384": "60..384", "9, 3,4 ,3..5": "3..5,9", "7..7": "7", "": "", "1,,2": "", "9..3": "", "0..4": "", "60-384": "",
 		"1..7000": "", "1..9223372036854775807": "", "1..2..3": ""} {
-		if got, err := quota.ParseLengths(text); got.String() != want || (err != nil) != (want == "") {
+		if got, err := answer.ParseLengths(text); got.String() != want || (err != nil) != (want == "") {
 			t.Errorf("%q: %s, %v", text, got, err)
 		}
 	}
@@ -92,11 +98,11 @@ func TestAFleetWithoutAModelOfItsOwnReplaysTheBuiltInOne(t *testing.T) {
 	a.View.Programs = nil
 	q := question(200, 1, anyOrigin, chunk64)
 	alone := mustRecommend(t, a, q)
-	both, err := a.ForStream(q, quota.Lengths{128, 200}, quota.AnyOrder)
+	both, err := a.Answer(answer.Job{Question: q, Lengths: answer.Lengths{128, 200}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if alone.Basis != quota.BasisProgram || both.Evidence[0].Program != alone.Evidence[0].Program {
+	if alone.Basis != answer.BasisProgram || both.Evidence[0].Program != alone.Evidence[0].Program {
 		t.Errorf("one length rests on %+v, and two on %+v", alone.Evidence, both.Evidence)
 	}
 }

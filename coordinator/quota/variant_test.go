@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -28,18 +29,20 @@ func testWaysOfLoading(t *testing.T, half string) {
 			Runs:    []registry.Run{{Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Meters: proto.Meters{ForwardSeconds: float64(i + 1)}}},
 			Settled: &registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: proto.Bytes(i+1) * proto.GiB}}})
 	}
-	ask := func(p params) (Recommendation, error) {
-		return a.Recommend(Question{Subject: Subject{Workload: workloads.ESMFold, Params: p}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator})
+	ask := func(p params) (answer.Recommendation, error) {
+		return a.Recommend(answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, Params: p}, SeqLen: 64,
+			Batch: 1, Kind: proto.QuotaAllocator})
 	}
 	for i, spellings := range [][]params{{nil, {"stem": half}, {"convert": "cpu"}}, {{"convert": "gpu"}}, {{"stem": "float32"}, {"stem": "float32", "convert": "gpu"}}} {
 		for _, p := range spellings {
 			if r, err := ask(p); err != nil || r.Boundary != proto.Bytes(i+1)*proto.GiB ||
-				r.Timing != (Timing{ForwardSeconds: float64(i + 1), TimedOn: "NVIDIA L4"}) {
+				r.Timing != (answer.Timing{ForwardSeconds: float64(i + 1), TimedOn: "NVIDIA L4"}) {
 				t.Errorf("%v: %v, %+v, %v; want variant %d", p, r.Boundary, r.Timing, err, i+1)
 			}
 		}
 	}
-	r, err := a.Answer(Job{Question: Question{Subject: Subject{Workload: workloads.ESMFold, Params: params{"stem": "float32"}}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator, Advise: true}})
+	r, err := a.Answer(answer.Job{Question: answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold,
+		Params: params{"stem": "float32"}}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator, Advise: true}})
 	if err != nil || len(r.Advice.Remedies) == 0 || r.Advice.Remedies[0].Flags != "--param stem="+half {
 		t.Errorf("remedies for float32: %+v, %v", r.Advice.Remedies, err)
 	}

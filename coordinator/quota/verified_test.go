@@ -3,7 +3,7 @@ package quota_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -15,9 +15,10 @@ func TestABoundaryIsVerifiedOnlyForTheTorchThatRanIt(t *testing.T) {
 	old := a.View.Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: cell.ID()}).Settled.Boundary.Boundary
 	check := func(named string, verified bool, ranOn string, least proto.Bytes) {
 		t.Helper()
-		r, err := a.Recommend(question(384, 1, func(q *quota.Question) { q.Torch = named }))
+		r, err := a.Recommend(question(384, 1, func(q *answer.Question) { q.Torch = named }))
 		warned := r.WarningList().Has(warning.StandIn)
-		if err != nil || (r.Basis == quota.BasisBoundary) != verified || warned == verified || r.Quota < least {
+		isMarked := (r.Basis == answer.BasisBoundary) == verified && warned != verified
+		if err != nil || !isMarked || r.Quota < least {
 			t.Errorf("torch %q: %s of %v, notes %q, %v", named, r.Basis, r.Quota, r.Messages(), err)
 		}
 		if verified && (r.Torch != ranOn || r.Boundary != least) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,8 +19,8 @@ var wholeJobs = flag.Int("jobs", 1, "how many random jobs TestWholeJobsFitTheirC
 
 // wholeJob is a file of proteins and the script that folds it.
 type wholeJob struct {
-	question quota.Question
-	loop     quota.Loop
+	question answer.Question
+	loop     answer.Loop
 	lengths  []int
 }
 
@@ -32,14 +33,15 @@ func builtIn(t *testing.T) quota.Adviser {
 	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}
 }
 
-func (j wholeJob) ask(t *testing.T) quota.Recommendation {
+func (j wholeJob) ask(t *testing.T) answer.Recommendation {
 	t.Helper()
 	j.question.Workload, j.question.Batch, j.question.Kind = workloads.ESMFold, 1, proto.QuotaAllocator
 	j.loop.Counts = map[int]int{}
 	for _, length := range j.lengths {
 		j.loop.Counts[length]++
 	}
-	r, err := builtIn(t).ForLoop(j.question, slices.Sorted(maps.Keys(j.loop.Counts)), j.loop)
+	r, err := builtIn(t).Answer(
+		answer.Job{Question: j.question, Lengths: slices.Sorted(maps.Keys(j.loop.Counts)), Loop: j.loop})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +86,8 @@ func drawJob(random *rand.Rand, n int) (j wholeJob) {
 	for range count {
 		j.lengths = append(j.lengths, shortest+random.IntN(longest-shortest+1))
 	}
-	j.loop = []quota.Loop{{}, {EmptyCache: true}, {MaxTokens: 1024}, {Order: quota.ShortestFirst}, {KeepResults: 2 + random.IntN(8)}, {KeepResults: count - 1}}[n%6]
+	j.loop = []answer.Loop{{}, {EmptyCache: true}, {MaxTokens: 1024}, {Order: answer.ShortestFirst},
+		{KeepResults: 2 + random.IntN(8)}, {KeepResults: count - 1}}[n%6]
 	j.question.Params = pick(random, nil, map[string]string{"stem": "float32"}, map[string]string{"stem": "float16", "convert": "gpu"})
 	j.question.ChunkSize, j.question.GPU = pick(random, 0, 0, 128, 64), pick(random, "", "A100 80GB")
 	j.question.Env = pick(random, nil, nil, nil, map[string]string{allocator.EnvConf: "expandable_segments:True"})
@@ -102,7 +105,7 @@ func replayWholeJobs(t *testing.T, first, end int) {
 		r := j.ask(t)
 		for layout := range allocator.Layout(4) {
 			random.Shuffle(len(j.lengths), func(a, b int) { j.lengths[a], j.lengths[b] = j.lengths[b], j.lengths[a] })
-			if r.Stream.Order == quota.ShortestFirst {
+			if r.Stream.Order == answer.ShortestFirst {
 				slices.Sort(j.lengths)
 			}
 			if j.replay(t, r.AllocatorCap, layout).OOM {
@@ -116,8 +119,8 @@ func replayWholeJobs(t *testing.T, first, end int) {
 // last temporary tensors of a pass among its results.
 func TestKeptResultsAreNoSmallerThanOnAGPU(t *testing.T) {
 	for peak, j := range map[proto.Bytes]wholeJob{
-		10576 * proto.MiB: {loop: quota.Loop{KeepResults: 2}, lengths: []int{100, 150, 384}},
-		9255 * proto.MiB:  {loop: quota.Loop{KeepResults: 5}, lengths: []int{200, 256, 120, 250, 180, 256}},
+		10576 * proto.MiB: {loop: answer.Loop{KeepResults: 2}, lengths: []int{100, 150, 384}},
+		9255 * proto.MiB:  {loop: answer.Loop{KeepResults: 5}, lengths: []int{200, 256, 120, 250, 180, 256}},
 	} {
 		if got := proto.Bytes(j.replay(t, 100*proto.GiB, 0).PeakAllocated); got < peak || got > peak*103/100 {
 			t.Errorf("%v: a peak of %s, want %s or a little more", j.lengths, got, peak)
@@ -138,10 +141,11 @@ func TestLoopsCoverSmallerBatchesThatNeedMore(t *testing.T) {
 		{"133..157", 43, 0, unhalved, allocator.SeriesInput{SeqLen: 149, Batch: 43}},
 		{"320,326..333", 21, 64, nil, allocator.SeriesInput{SeqLen: 320, Batch: 21}},
 	} {
-		lengths, _ := quota.ParseLengths(c.lengths)
-		q := quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, Params: c.params, ChunkSize: c.chunk}, Batch: c.batch, Kind: proto.QuotaAllocator}
+		lengths, _ := answer.ParseLengths(c.lengths)
+		q := answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, Params: c.params, ChunkSize: c.chunk},
+			Batch: c.batch, Kind: proto.QuotaAllocator}
 		q.Torch = "2.11.0" // the replay below follows its tie rule; an answer for any torch can be higher
-		r, err := builtIn(t).ForLoop(q, lengths, quota.Loop{EmptyCache: true})
+		r, err := builtIn(t).Answer(answer.Job{Question: q, Lengths: lengths, Loop: answer.Loop{EmptyCache: true}})
 		if err != nil {
 			t.Fatal(err)
 		}

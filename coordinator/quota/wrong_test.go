@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -14,13 +15,14 @@ import (
 
 // stored is an adviser that knows one set of coefficients, as an earlier build
 // may have stored it.
-func stored(value float64, model string) (quota.Adviser, quota.Question) {
+func stored(value float64, model string) (quota.Adviser, answer.Question) {
 	c := proto.Coefficients{Group: proto.Group{Workload: proto.Workload{Name: "w"}, Env: map[string]string{}}, QuotaKind: proto.QuotaAllocator,
 		Origin: proto.OriginImported, Target: "reserved", Terms: []proto.Term{{Name: "BL3", Value: value, Lo: value, Hi: value}},
 		Domain: proto.Domain{SeqLen: proto.Range{1, 100_000}, Batch: proto.Range{1, 1}}, Model: []byte(model)}
 	set := &registry.CoefficientSet{Key: registry.KeyOf(c), Models: []proto.Coefficients{c}}
 	a := quota.Adviser{View: registry.View{Coefficients: map[registry.GroupKey]*registry.CoefficientSet{set.Key: set}}}
-	return a, quota.Question{Subject: quota.Subject{Workload: "w"}, SeqLen: 50_000, Batch: 1, Kind: proto.QuotaAllocator, Origin: proto.OriginImported, Risk: 0.1}
+	return a, answer.Question{Subject: answer.Subject{Workload: "w"}, SeqLen: 50_000, Batch: 1,
+		Kind: proto.QuotaAllocator, Origin: proto.OriginImported, Risk: 0.1}
 }
 
 // TestStoredModelsThatCannotAnswer: each is refused with a sentence, by every
@@ -45,9 +47,9 @@ func TestStoredModelsThatCannotAnswer(t *testing.T) {
 		a, q := stored(c.value, c.model)
 		_, recommend := a.Recommend(q)
 		_, replicas := a.ReplicasOn(q, 80*proto.GiB)
-		_, longest := a.MaxSeqLen(q, 80*proto.GiB)
+		_, longest := a.FindLargest(q, 80*proto.GiB)
 		for question, err := range map[string]error{"recommend": recommend, "replicas": replicas, "max-seq-len": longest} {
-			var refused *quota.Refusal
+			var refused *answer.Refusal
 			if !errors.As(err, &refused) || question != "max-seq-len" && !strings.Contains(refused.Why, c.says) {
 				if question == "max-seq-len" && err == nil && name == "beyond any card" {
 					continue // short ones fit
@@ -71,13 +73,13 @@ func TestSettingsThatNoQuotaHolds(t *testing.T) {
 		"expandable_segments:True,per_process_memory_fraction : 0.5": "per_process_memory_fraction",
 		"garbage:1": `unknown key "garbage"`,
 	} {
-		q := question(384, 1, func(q *quota.Question) { setEnv(q, conf) })
+		q := question(384, 1, func(q *answer.Question) { setEnv(q, conf) })
 		_, one := a.Recommend(q)
-		_, longest := a.MaxSeqLen(q, 80*proto.GiB)
+		_, longest := a.FindLargest(q, 80*proto.GiB)
 		_, compared := a.Compare(question(384, 1), q)
 		for _, err := range []error{one, longest, compared} {
-			var refused *quota.Refusal
-			if !errors.As(err, &refused) || refused.Code != quota.BadQuestion || !strings.Contains(refused.Why, says) {
+			var refused *answer.Refusal
+			if !errors.As(err, &refused) || refused.Code != answer.BadQuestion || !strings.Contains(refused.Why, says) {
 				t.Errorf("%s: %v", conf, err)
 			}
 		}
@@ -87,9 +89,9 @@ func TestSettingsThatNoQuotaHolds(t *testing.T) {
 	if _, err := a.Recommend(q); err == nil || !strings.Contains(err.Error(), allocator.EnvConf) {
 		t.Errorf("two that disagree: %v", err)
 	}
-	var refused *quota.Refusal
-	q = question(384, 1, func(q *quota.Question) { setEnv(q, "backend:cudaMallocAsync") })
-	if _, err := a.Recommend(q); errors.As(err, &refused) && refused.Code == quota.BadQuestion {
+	var refused *answer.Refusal
+	q = question(384, 1, func(q *answer.Question) { setEnv(q, "backend:cudaMallocAsync") })
+	if _, err := a.Recommend(q); errors.As(err, &refused) && refused.Code == answer.BadQuestion {
 		t.Errorf("another backend, whose cells are probed: %v", err)
 	}
 }
@@ -98,9 +100,13 @@ func TestSettingsThatNoQuotaHolds(t *testing.T) {
 // difference between runs.
 func TestOriginsAreNotSubtracted(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
-	_, err := a.Compare(question(384, 1), question(384, 1, func(q *quota.Question) { q.Origin = proto.OriginMeasured }))
-	var refused *quota.Refusal
-	if !errors.As(err, &refused) || refused.Code != quota.BadQuestion || !strings.Contains(refused.Why, "simulated") || !strings.Contains(refused.Why, "measured") {
+	_, err := a.Compare(question(384, 1),
+		question(384, 1, func(q *answer.Question) { q.Origin = proto.OriginMeasured }))
+	var refused *answer.Refusal
+	if !errors.As(err, &refused) || refused.Code != answer.BadQuestion {
+		t.Fatal(err)
+	}
+	if !strings.Contains(refused.Why, "simulated") || !strings.Contains(refused.Why, "measured") {
 		t.Errorf("%v", err)
 	}
 }

@@ -3,14 +3,14 @@ package web
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // anyStack returns a group as a request for all drivers names it.
 func anyStack(g proto.Group) proto.Group {
-	g.Driver = quota.AllDrivers
+	g.Driver = answer.AllDrivers
 	g.Torch = ""
 	g.CUDA = ""
 	return g

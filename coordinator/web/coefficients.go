@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
@@ -32,7 +32,7 @@ type coefficientsData struct {
 	// Fit has the lines that say where the memory goes.
 	Fit []string
 	// Loading says how the model must be loaded. It is nil except for built-in workloads.
-	Loading *quota.Loading
+	Loading *answer.Loading
 	Curl    string
 	Checks  []api.BoundaryEntry
 	// Job is the address of Home's answer for the chart's longest length.
@@ -44,7 +44,7 @@ type coefficientsData struct {
 	Warnings []string
 	// AwaitsSuccessor says that a sweep or a fit is going to replace them.
 	AwaitsSuccessor bool
-	Rules           []quota.Rule // at the longest length of the chart
+	Rules           []answer.Rule // at the longest length of the chart
 }
 
 // fitted is a group with all its formulas. The embedded one is the peak that counts most of a process.
@@ -136,7 +136,7 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 	d.Uncovered = describeUncovered(list.WarningList(), list.NotCoveredGPUs)
 	for _, m := range list.Missing {
 		switch m.Reason {
-		case string(quota.UnknownDriver):
+		case string(answer.UnknownDriver):
 			if !slices.Contains(d.Uncovered.Sentences, m.Message) {
 				d.Warnings = lists.AddNew(d.Warnings, m.Message)
 			}

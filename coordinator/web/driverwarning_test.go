@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -15,7 +15,7 @@ import (
 func TestFormulasWarnOnceOfEachUnmeasuredDriver(t *testing.T) {
 	lacks := func(driver string) proto.MissingFormula {
 		group := proto.Group{Driver: driver}
-		return proto.MissingFormula{Group: group, Reason: string(quota.UnknownDriver), Message: driver}
+		return proto.MissingFormula{Group: group, Reason: string(answer.UnknownDriver), Message: driver}
 	}
 	list := api.CoefficientList{
 		Missing: []proto.MissingFormula{lacks("590.44"), lacks("591.1")},

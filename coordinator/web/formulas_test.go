@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -83,8 +83,8 @@ func TestDefaultSettingsComeFirst(t *testing.T) {
 
 func TestSimulatedBoundaryIsCalledSimulated(t *testing.T) {
 	for origin, want := range map[proto.Origin]bool{proto.OriginSimulated: true, proto.OriginMeasured: false} {
-		var r quota.Recommendation
-		r.Basis = quota.BasisBoundary
+		var r answer.Recommendation
+		r.Basis = answer.BasisBoundary
 		r.Origin = origin
 		r.CellState = proto.CellCertified
 		if text := basisText(r); strings.Contains(text, "simulated") != want {

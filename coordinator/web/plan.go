@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
@@ -108,7 +108,7 @@ func (p *planPage) uploadFASTA(w http.ResponseWriter, r *http.Request) {
 		defer func() { <-p.slots }()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(planWithin)) // a recorder has none
 		r.Body = http.MaxBytesReader(w, r.Body, maxFASTA)
-		askQuota := func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }
+		askQuota := func(q url.Values) (answer.Recommendation, error) { return client.Quota(ctx, q) }
 		err = p.makePlan(r, view, foldplan.Options{Stop: func() bool { return ctx.Err() != nil },
 			Fleet: foldplan.Fleet{Swept: swept, Quota: askQuota}})
 	case <-ctx.Done():

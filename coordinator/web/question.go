@@ -11,7 +11,6 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
@@ -191,7 +190,8 @@ func carryingOver(q url.Values) url.Values {
 // built-in measurements, which know nothing of a new driver. The templates mark both.
 func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(*api.Client, url.Values) (T, error)) (T, error) {
 	found, err := ask(client, q)
-	if p, ok := errors.AsType[*api.Problem](err); ok && (p.Code == string(quota.OutsideDomain) || p.Code == string(quota.NotCovered)) {
+	if p, ok := errors.AsType[*api.Problem](err); ok &&
+		(p.Code == string(answer.OutsideDomain) || p.Code == string(answer.NotCovered)) {
 		if estimate, err := ask(client, carryingOver(q)); err == nil {
 			return estimate, nil
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,7 +17,7 @@ import (
 type streamData struct {
 	answered
 	Lengths, Order string
-	quota.LoopStyle
+	answer.LoopStyle
 	TypedTokens, TypedKept typed
 	// Later is the address of this view with its answer, where it has none yet.
 	Later string
@@ -33,7 +33,7 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 		a.Card = "" // the fleet's own
 	}
 	d := streamData{answered: answered{asked: a}, Lengths: fmt.Sprintf("1..%d", a.SeqLen),
-		Order: cmp.Or(form.Get("order"), string(quota.AnyOrder))}
+		Order: cmp.Or(form.Get("order"), string(answer.AnyOrder))}
 	if form.Has("lengths") {
 		d.Lengths = strings.TrimSpace(form.Get("lengths"))
 	}
@@ -62,10 +62,10 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 		if d.Card != "" {
 			q.Set("card_memory", d.Card)
 		}
-		answer, err := askWithFallback(s, client, q, func(c *api.Client, q url.Values) (api.Recommendation, error) {
+		result, err := askWithFallback(s, client, q, func(c *api.Client, q url.Values) (api.Recommendation, error) {
 			return c.StreamQuota(r.Context(), d.Lengths, q)
 		})
-		d.Need = &answer
+		d.Need = &result
 		if d.Refused, err = refusal(err); err != nil {
 			return nil, err
 		}

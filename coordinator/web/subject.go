@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	variants "github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -76,12 +76,12 @@ func newSubject(c proto.CellReport) *subject {
 // forAllDrivers returns the subject whose answers hold under every driver that the GPUs of its model have.
 func (s subject) forAllDrivers() *subject {
 	s.Query = maps.Clone(s.Query)
-	s.Query.Set("driver", quota.AllDrivers)
+	s.Query.Set("driver", answer.AllDrivers)
 	s.Name = strings.Replace(s.Name, " · driver "+s.Swept, " · all drivers", 1)
 	return &s
 }
 
-func (s subject) isForAllDrivers() bool { return s.Query.Get("driver") == quota.AllDrivers }
+func (s subject) isForAllDrivers() bool { return s.Query.Get("driver") == answer.AllDrivers }
 
 // widen adds a subject, or extends the one with its key to its sizes and driver.
 func widen(found map[string]*subject, add *subject) {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -55,7 +54,7 @@ func words() template.FuncMap {
 func shortError(chain string) string { return statustext.Shorten(chain, statustext.LineLimit/2) }
 
 // isCarriedOver reports whether an answer's amount under some driver is estimated from another driver's results.
-func isCarriedOver(r quota.Recommendation) bool {
+func isCarriedOver(r answer.Recommendation) bool {
 	return slices.ContainsFunc(r.Drivers, func(d answer.DriverQuota) bool { return d.CarriedFrom != "" })
 }
 
@@ -71,15 +70,15 @@ func dropServerFlags(flags string) string {
 }
 
 // basisText says what an answer rests on, in the words of quota recommend.
-func basisText(r quota.Recommendation) string { return "Basis: " + jobspec.DescribeBasis(r) + "." }
+func basisText(r answer.Recommendation) string { return "Basis: " + jobspec.DescribeBasis(r) + "." }
 
-func describeTrust(r quota.Recommendation) string {
+func describeTrust(r answer.Recommendation) string {
 	label, verdict := wording.Trust(r.WarningList())
 	return label + ": " + verdict
 }
 
 // listOtherWarnings returns why an answer cannot be trusted, without the GPUs that it does not cover.
-func listOtherWarnings(r quota.Recommendation) []string {
+func listOtherWarnings(r answer.Recommendation) []string {
 	return r.WarningList().Doubts().Without(warning.NotCovered).Messages()
 }
 

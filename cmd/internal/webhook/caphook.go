@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
@@ -23,7 +23,7 @@ const (
 )
 
 func (q Question) surelyCapped() bool {
-	return q.Hook || q.Torch != "" && !quota.BeforeTorch210(q.Torch)
+	return q.Hook || (q.Torch != "" && !answer.BeforeTorch210(q.Torch))
 }
 
 // pythonPath returns the container's PYTHONPATH with the hook's folder in front. ok is false

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
@@ -36,7 +36,7 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings, 
 	if h.Format == KAI || h.Format == jobspec.DRA || alreadyShared {
 		q.Format = jobspec.Kubernetes
 	}
-	if quota.BeforeTorch210(q.Torch) { // which ignores that variable
+	if answer.BeforeTorch210(q.Torch) { // which ignores that variable
 		q.Env = slices.DeleteFunc(q.Env, func(v string) bool { return strings.HasPrefix(v, allocator.EnvConfNew+"=") })
 	}
 	pythonPath, canHook := p.pythonPath(at)

@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // quarterCard answers with 1000 MiB of a card of 4000.
 func quarterCard(_ context.Context, q Question) (jobspec.Spec, error) {
-	var r quota.Recommendation
+	var r answer.Recommendation
 	r.QuotaKind = proto.QuotaAllocator
 	r.Quota = 500 * proto.MiB
 	r.Reserve = 1000 * proto.MiB

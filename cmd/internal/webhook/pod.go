@@ -10,7 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -168,7 +168,7 @@ func (p pod) question(at int) (q Question, err error) {
 	if bytes, err := proto.ParseBytes(q.Margin); q.Margin != "" && (err != nil || bytes < 0) {
 		return q, fmt.Errorf("%s is %q, and must be an amount like 512MiB or 2GiB", MarginAnnotation, q.Margin)
 	}
-	if _, err := quota.ParseLengths(q.Lengths); err != nil {
+	if _, err := answer.ParseLengths(q.Lengths); err != nil {
 		return q, fmt.Errorf("oomfleet/seq-len: %w", err)
 	}
 	for _, n := range []struct {

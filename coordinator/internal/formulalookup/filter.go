@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
@@ -83,7 +82,7 @@ func NewFilter(book revision.Book, q Request) Filter {
 
 // selectsDriver reports whether a driver's formulas can contribute to the answer.
 func (q Request) selectsDriver(driver string) bool {
-	return q.Driver == quota.AllDrivers || strings.Contains(q.Driver, ",") || answer.IsVersion(driver, q.Driver)
+	return q.Driver == answer.AllDrivers || strings.Contains(q.Driver, ",") || answer.IsVersion(driver, q.Driver)
 }
 
 func (f Filter) matchesGroup(g proto.Group, origin proto.Origin, kind proto.QuotaKind) bool {

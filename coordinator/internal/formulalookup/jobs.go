@@ -3,6 +3,7 @@ package formulalookup
 import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
@@ -65,7 +66,7 @@ func (f *Found) readJobs(
 	listDrivers := live.DriverLister()
 	for _, groups := range book.Jobs(keys, f.shared) {
 		job := jobFormula{like: book.View.Newest(groups[0]).Models[0]}
-		query := revision.Query{Groups: groups, SomeVersions: q.namesVersion(), All: q.Driver == quota.AllDrivers,
+		query := revision.Query{Groups: groups, SomeVersions: q.namesVersion(), All: q.Driver == answer.AllDrivers,
 			Revision: q.Revision, AsOf: q.AsOf}
 		if f.shared {
 			job.drivers = listDrivers(f.drivers, job.like.Origin, job.like.Group.GPU)

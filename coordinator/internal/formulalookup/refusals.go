@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -29,7 +29,7 @@ func (f *Found) OtherDrivers() string {
 }
 
 // RequireOne returns a refusal unless the request has the formula of exactly one job for a target.
-func (f *Found) RequireOne(target string) *quota.Refusal {
+func (f *Found) RequireOne(target string) *answer.Refusal {
 	// Groups count even if they lack the size, or a long job would get another GPU's formula than a short one.
 	matching := lists.Keep(f.jobs, func(job jobFormula) bool { return len(job.Set.Target(target)) > 0 })
 	if len(matching) > 1 {
@@ -42,11 +42,11 @@ func (f *Found) RequireOne(target string) *quota.Refusal {
 		return nil
 	}
 	last := f.Missing[len(f.Missing)-1] // the most specific
-	code := quota.Code(last.Reason)
-	if code != quota.OutsideDomain && code != quota.UnknownDriver {
-		code = quota.NotCovered
+	code := answer.Code(last.Reason)
+	if code != answer.OutsideDomain && code != answer.UnknownDriver {
+		code = answer.NotCovered
 	}
-	return &quota.Refusal{Code: code, Why: last.Message}
+	return &answer.Refusal{Code: code, Why: last.Message}
 }
 
 // Ambiguous returns the origins that have the formula of one job, although the request also matches a variant without
@@ -68,18 +68,18 @@ func (f *Found) Ambiguous() map[proto.Origin]string {
 }
 
 // refuseSiblings returns a refusal if there is only one job, and the request also matches another variant of it.
-func (f *Found) refuseSiblings(jobs []jobFormula) *quota.Refusal {
+func (f *Found) refuseSiblings(jobs []jobFormula) *answer.Refusal {
 	if len(jobs) != 1 || f.filter.request.IsPinned() {
 		return nil
 	}
 	like := jobs[0].like
 	err := f.fleet.RefuseSiblings(like.Origin, like.Group.Workload, f.filter.request.Params)
-	refusal, _ := errors.AsType[*quota.Refusal](err)
+	refusal, _ := errors.AsType[*answer.Refusal](err)
 	return refusal
 }
 
 // refuseAmbiguous names the first parameter that tells some groups apart, and its values.
-func refuseAmbiguous(groups []proto.Coefficients) *quota.Refusal {
+func refuseAmbiguous(groups []proto.Coefficients) *answer.Refusal {
 	type item = proto.Coefficients
 	advice := "name the job more exactly"
 	names := variant.NamesOf(groups, func(c item) proto.Workload { return c.Group.Workload })
@@ -104,7 +104,7 @@ func refuseAmbiguous(groups []proto.Coefficients) *quota.Refusal {
 		}
 		break
 	}
-	return &quota.Refusal{Code: quota.Ambiguous, Why: fmt.Sprintf("%d formulas match; %s", len(groups), advice)}
+	return &answer.Refusal{Code: answer.Ambiguous, Why: fmt.Sprintf("%d formulas match; %s", len(groups), advice)}
 }
 
 // explainEmpty makes sure that Missing says why the request selects nothing.
@@ -116,11 +116,11 @@ func (f *Found) explainEmpty(q Request) {
 	if len(items) == 0 && len(f.Missing) > 0 {
 		return
 	}
-	var reason quota.Code
+	var reason answer.Code
 	var message string
 	if len(items) > 0 {
 		reason, message = f.filter.explainNoItem(items)
-		if reason == quota.OutsideDomain {
+		if reason == answer.OutsideDomain {
 			message = cmp.Or(f.describeFailure(q), message)
 		}
 	} else {
@@ -130,7 +130,7 @@ func (f *Found) explainEmpty(q Request) {
 		message = "only a cap or reserve can hold for several drivers, and these settings have none: " +
 			"name one driver in full"
 	}
-	if len(f.Missing) == 0 || reason == quota.OutsideDomain {
+	if len(f.Missing) == 0 || reason == answer.OutsideDomain {
 		f.Missing = append(f.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
 			Targets: append([]string{}, q.Targets...), Reason: string(reason), Message: message})
 	}
@@ -162,22 +162,22 @@ func listOffered(view registry.View, q Request) (groups []proto.Coefficients) {
 }
 
 // explainNoGroup names the first parameter that leaves none of the fleet's groups, and the values that would.
-func (f Filter) explainNoGroup(groups []proto.Coefficients) (quota.Code, string) {
+func (f Filter) explainNoGroup(groups []proto.Coefficients) (answer.Code, string) {
 	var asked []string
 	for _, c := range f.conditions {
 		asked = append(asked, c.name+"="+c.want)
 		left := lists.Keep(groups, c.holds)
 		if len(left) == 0 && len(groups) > 0 {
-			code := quota.NotCovered
+			code := answer.NotCovered
 			if c.name == "driver" {
-				code = quota.UnknownDriver
+				code = answer.UnknownDriver
 			}
 			return code, fmt.Sprintf("there is no formula for %s; submit a matrix that covers it, %s: %s",
 				strings.Join(asked, ", "), f.introduceChoices(c, groups), listChoices(groups, c.value))
 		}
 		groups = left
 	}
-	return quota.NotCovered, "no formula has been fitted yet: submit a matrix with at least two lengths, " +
+	return answer.NotCovered, "no formula has been fitted yet: submit a matrix with at least two lengths, " +
 		"and wait until it has finished"
 }
 
@@ -191,17 +191,17 @@ func (f Filter) introduceChoices(c condition, groups []proto.Coefficients) strin
 }
 
 // explainNoItem says why none of the matching groups' formulas has the wanted target and size.
-func (f Filter) explainNoItem(items []proto.Coefficients) (quota.Code, string) {
+func (f Filter) explainNoItem(items []proto.Coefficients) (answer.Code, string) {
 	left := lists.Keep(items, func(c proto.Coefficients) bool { return f.matchesTarget(c.Target) })
 	wantsLimit := f.matchesTarget(proto.TargetCap) || f.matchesTarget(proto.TargetReserve)
 	if len(left) == 0 && wantsLimit && !slices.ContainsFunc(items, proto.Coefficients.IsLimit) {
 		const form = "there is no formula for target=%s with these settings, but only for the peaks, which have no " +
 			"safety margin; ask for a quota, or sweep the job"
-		return quota.NotCovered, fmt.Sprintf(form, strings.Join(f.request.Targets, ","))
+		return answer.NotCovered, fmt.Sprintf(form, strings.Join(f.request.Targets, ","))
 	}
 	if len(left) == 0 {
 		targets := listChoices(items, func(c proto.Coefficients) string { return c.Target })
-		return quota.NotCovered, fmt.Sprintf(
+		return answer.NotCovered, fmt.Sprintf(
 			"there is no formula for target=%s with these settings; set target to one of these: %s",
 			strings.Join(f.request.Targets, ","), targets)
 	}
@@ -209,7 +209,7 @@ func (f Filter) explainNoItem(items []proto.Coefficients) (quota.Code, string) {
 		left = lists.Keep(left, proto.Coefficients.IsLimit)
 	}
 	domains := listChoices(left, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
-	return quota.OutsideDomain, "this size is outside every formula's domain, so submit a matrix that covers it; " +
+	return answer.OutsideDomain, "this size is outside every formula's domain, so submit a matrix that covers it; " +
 		"the domains are: " + domains
 }
 

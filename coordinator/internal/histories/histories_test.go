@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
@@ -164,7 +165,7 @@ func ask(a quota.Adviser, model string, length int) (s sized) {
 		s.quotaNames = strings.Join(r.At.NotCovered(), "\n")
 	}
 	book := revision.Open(a.View, a.Index)
-	query := revision.Query{Drivers: a.ListDrivers([]string{quota.AllDrivers}, proto.OriginSimulated, model)}
+	query := revision.Query{Drivers: a.ListDrivers([]string{answer.AllDrivers}, proto.OriginSimulated, model)}
 	query.Groups = lists.Keep(a.View.GroupKeys(), func(key registry.GroupKey) bool {
 		set := a.View.Coefficients[key]
 		return set != nil && set.Models[0].Group.GPU == model

@@ -150,7 +150,7 @@ func (in *invariants) checkRuns(a toyfleet.Answers, driver string, caps formulas
 		if gives := piece.Bytes(run.Cell.SeqLen, run.Cell.Batch); hasPiece && gives < run.least() {
 			in.breakf(1, "run %s of %s needed %s, and its formula gives %s", run.ID, run.Cell, run.least(), gives)
 		}
-		isMeasured := err == nil && r.Basis == quota.BasisBoundary && !r.WarningList().Has(warning.HighRun)
+		isMeasured := err == nil && r.Basis == answer.BasisBoundary && !r.WarningList().Has(warning.HighRun)
 		if gives := piece.Bytes(run.Cell.SeqLen, run.Cell.Batch); hasPiece && isMeasured && gives < r.Boundary {
 			in.breakf(3, "%s has the boundary %s, and its formula gives %s", run.Cell, r.Boundary, gives)
 		}
@@ -251,11 +251,11 @@ func (in *invariants) checkTrust(
 
 // checkParts checks 6.
 func (in *invariants) checkParts(a toyfleet.Answers, sizes []facts.Size) {
-	merged := a.Caps(quota.AllDrivers)
-	for _, driver := range a.Query(quota.AllDrivers).Drivers {
+	merged := a.Caps(answer.AllDrivers)
+	for _, driver := range a.Query(answer.AllDrivers).Drivers {
 		caps := a.Caps(driver)
 		for _, size := range sizes {
-			all, errAll := a.Quota(quota.AllDrivers, size)
+			all, errAll := a.Quota(answer.AllDrivers, size)
 			part, errPart := a.Quota(driver+",", size)
 			if errAll == nil && errPart == nil {
 				isLower := all.AllocatorCap < part.AllocatorCap || all.Reserve < part.Reserve
@@ -361,7 +361,7 @@ func (in *invariants) checkOtherCoordinator(a toyfleet.Answers) {
 	view, err := registry.ReadBackup(&snapshot)
 	in.Must(err)
 	other := toyfleet.Answers{Adviser: quota.Adviser{View: view, Agents: a.Agents}, Book: revision.Open(view, nil)}
-	for _, driver := range append([]string{quota.AllDrivers}, historyDrivers...) {
+	for _, driver := range append([]string{answer.AllDrivers}, historyDrivers...) {
 		own := a.Caps(driver)
 		others := other.Caps(driver)
 		if !reflect.DeepEqual(own, others) {

@@ -10,7 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -59,7 +59,7 @@ func (h *history) wantEveryCellCoveredOrNamed() {
 	}
 }
 
-func (h *history) wantEnoughForEach(cell proto.Cell, a quota.Recommendation) {
+func (h *history) wantEnoughForEach(cell proto.Cell, a answer.Recommendation) {
 	for _, g := range h.GPUs {
 		needs := h.needs
 		if g.Job.IsLarge(cell) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
@@ -16,8 +17,8 @@ func TestTheSearchGoesPastLengthsThatFragment(t *testing.T) {
 		t.Fatal(err)
 	}
 	adviser := quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}
-	question := quota.Question{
-		Subject: quota.Subject{Workload: workloads.ESMFold, ChunkSize: 64},
+	question := answer.Question{
+		Subject: answer.Subject{Workload: workloads.ESMFold, ChunkSize: 64},
 		Kind:    proto.QuotaDevice,
 		Batch:   1, CardName: "16 GB card", CardMemory: 14908 * proto.MiB,
 	}

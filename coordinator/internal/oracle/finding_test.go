@@ -7,8 +7,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -134,7 +134,7 @@ func (o *oracle) findListing(sweeps []*registry.Sweep) (s listing) {
 		for _, c := range cells {
 			hasAny, hasOwn := o.hasResults(c, model, sweeps)
 			for _, size := range listSizesNear(c, cells) {
-				q := oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind}
+				q := oracleQuestion{size, model, answer.AllDrivers, c.Env, c.QuotaKind}
 				doubts := o.findDoubts(q)
 				if isAlone(c, cells) {
 					doubts = o.findDoubtsAlone(q)
@@ -245,7 +245,7 @@ func (o *oracle) hasDoubtBetween(sweeps []*registry.Sweep) bool {
 				continue
 			}
 			for _, size := range listSizesAround(c, cells) {
-				if len(o.findDoubts(oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind})) > 0 {
+				if len(o.findDoubts(oracleQuestion{size, model, answer.AllDrivers, c.Env, c.QuotaKind})) > 0 {
 					return true
 				}
 			}

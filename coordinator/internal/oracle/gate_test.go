@@ -7,7 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
@@ -15,7 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func awaitsTestOfModel(a quota.Recommendation) bool {
+func awaitsTestOfModel(a answer.Recommendation) bool {
 	return slices.ContainsFunc(a.Margins, func(m sizing.Margin) bool { return m.Why == recommend.UntilModelIsTested })
 }
 
@@ -26,7 +26,7 @@ func TestAQuotaIsAtLeastTheTestedFormulaWhileItsModelIsReplaced(t *testing.T) {
 	size := facts.Size{SeqLen: 45, Batch: 1}
 	tested, _ := toyfleet.PieceAt(r.ToyAnswers().Caps(sim.Driver), size)
 	formula := tested.Bytes(size.SeqLen, size.Batch)
-	ask := func() quota.Recommendation {
+	ask := func() answer.Recommendation {
 		a, err := r.ToyAnswers().Quota(sim.Driver, size)
 		r.Must(err)
 		if !a.Trusted {
@@ -76,8 +76,8 @@ func TestEachTorchKeepsItsOwnModel(t *testing.T) {
 	t.Parallel()
 	r := toyfleet.NewToyRig(t, sim.Driver)
 	r.SweepToy(toyfleet.Matrix{Name: "old", Axes: "seq_len: [32, 80]", Search: "certify: none"})
-	question := quota.Question{
-		Subject: quota.Subject{Workload: toyfleet.Workload},
+	question := answer.Question{
+		Subject: answer.Subject{Workload: toyfleet.Workload},
 		SeqLen:  45,
 		Batch:   1,
 		Kind:    proto.QuotaAllocator,

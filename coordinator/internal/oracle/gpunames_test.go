@@ -5,7 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -26,7 +26,7 @@ func TestTheNameOfOneOfTheFleetsGPUsMeansNoOtherModel(t *testing.T) {
 	o.Settle()
 
 	for name, wantsAnswer := range map[string]bool{swept: true, "RTX 4000 SFF Ada": true, unswept: false} {
-		q := oracleQuestion{facts.Size{SeqLen: 32, Batch: 1}, name, quota.AllDrivers, nil, proto.QuotaAllocator}
+		q := oracleQuestion{facts.Size{SeqLen: 32, Batch: 1}, name, answer.AllDrivers, nil, proto.QuotaAllocator}
 		if _, err := o.openAdviser().Recommend(q.asQuota()); (err == nil) != wantsAnswer {
 			t.Errorf("the quota for the %s has the error %v", name, err)
 		}

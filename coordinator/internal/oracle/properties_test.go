@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/trust"
@@ -32,9 +33,9 @@ func (q oracleQuestion) String() string {
 		q.SeqLen, q.Batch, q.model, q.driver, q.kind, proto.EnvString(q.env))
 }
 
-func (q oracleQuestion) asQuota() quota.Question {
-	return quota.Question{
-		Subject: quota.Subject{Workload: toyfleet.Workload, GPU: q.model, Driver: q.driver, Env: q.env},
+func (q oracleQuestion) asQuota() answer.Question {
+	return answer.Question{
+		Subject: answer.Subject{Workload: toyfleet.Workload, GPU: q.model, Driver: q.driver, Env: q.env},
 		SeqLen:  q.SeqLen,
 		Batch:   q.Batch,
 		Kind:    q.kind,
@@ -49,7 +50,7 @@ type oraclePin struct {
 }
 
 func (o *oracle) drawQuestion(m *oracleMatrix) oracleQuestion {
-	drivers := []string{quota.AllDrivers, quota.AllDrivers, "", sim.Driver, toyfleet.NextDriver}
+	drivers := []string{answer.AllDrivers, answer.AllDrivers, "", sim.Driver, toyfleet.NextDriver}
 	return oracleQuestion{
 		Size:   o.drawSize(m),
 		model:  modelOf(o.GPUs[o.draw.IntN(len(o.GPUs))]),
@@ -196,7 +197,7 @@ func (o *oracle) checkAmounts(q oracleQuestion, a oracleAnswer) {
 		return
 	}
 	for _, g := range o.GPUs {
-		hasDriver := q.driver == "" || q.driver == quota.AllDrivers || q.driver == g.Driver
+		hasDriver := q.driver == "" || q.driver == answer.AllDrivers || q.driver == g.Driver
 		if modelOf(g) != q.model || !hasDriver {
 			continue
 		}
@@ -260,7 +261,7 @@ func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
 			{SeqLen: longest - 1, Batch: m.batches[0]},
 			{SeqLen: longest, Batch: slices.Max(m.batches)},
 		} {
-			questions = append(questions, oracleQuestion{size, model, quota.AllDrivers, m.env, m.kind})
+			questions = append(questions, oracleQuestion{size, model, answer.AllDrivers, m.env, m.kind})
 		}
 	}
 	return questions

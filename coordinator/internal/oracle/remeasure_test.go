@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -306,7 +306,7 @@ func TestAnotherTeamsRunUnderANewTorchVouchesForNothing(t *testing.T) {
 	r.ChangeAll(toyfleet.WithNewTorch)
 	const axes = `seq_len: [96], env: [{PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`
 	r.SweepToy(toyfleet.Matrix{Name: "other", Axes: axes})
-	a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 71, Batch: 1})
+	a, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: 71, Batch: 1})
 	if err != nil || !a.WarningList().Has(warning.NotCovered) {
 		t.Errorf("the answer has the cap %s and the reasons %v, %v", a.AllocatorCap, a.Reasons, err)
 	}
@@ -316,7 +316,7 @@ func TestAnUnmeasuredDriverIsOneSentenceWithBothCodes(t *testing.T) {
 	r := toyfleet.NewToyRig(t, toyfleet.SameDriver(30)...)
 	r.SweepToy(toyfleet.Proteins)
 	r.Upgrade(toyfleet.NextDriver, r.GPUs[0])
-	for _, drivers := range []string{quota.AllDrivers, sim.Driver + ",590.44"} {
+	for _, drivers := range []string{answer.AllDrivers, sim.Driver + ",590.44"} {
 		a, err := r.ToyAnswers().Quota(drivers, facts.Size{SeqLen: 64, Batch: 1})
 		r.Must(err)
 		doubts := a.WarningList().Doubts()
@@ -343,7 +343,7 @@ func wantAnswers(r *toyfleet.Rig, shortest, longest int) {
 	o := &oracle{Rig: r}
 	for length := shortest; length <= longest; length++ {
 		size := facts.Size{SeqLen: length, Batch: 1}
-		q := oracleQuestion{Size: size, model: sim.GPU, driver: quota.AllDrivers, kind: proto.QuotaAllocator}
+		q := oracleQuestion{Size: size, model: sim.GPU, driver: answer.AllDrivers, kind: proto.QuotaAllocator}
 		if doubts := o.findDoubts(q); len(doubts) > 0 {
 			r.T.Fatalf("%v is not trusted: %q", q, doubts.Messages())
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -238,8 +238,8 @@ func TestARunAtAnotherMatrixsBatchSizeShowsThatASideHasNoStep(t *testing.T) {
 	})
 	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [40, 56], batch: 1"})
 	r.SweepToy(toyfleet.Matrix{Name: "c", Axes: "seq_len: [32, 40, 56], batch: [1, 2]"})
-	a, err := r.FullAdviser().Recommend(quota.Question{
-		Subject: quota.Subject{Workload: toyfleet.Workload},
+	a, err := r.FullAdviser().Recommend(answer.Question{
+		Subject: answer.Subject{Workload: toyfleet.Workload},
 		SeqLen:  41,
 		Batch:   4,
 		Kind:    proto.QuotaProcess,
@@ -265,9 +265,9 @@ func TestADenseSweepKeepsNoHighPredictionOfItsFirstModelEither(t *testing.T) {
 	answers := r.ToyAnswers()
 	for length := 64; length <= 104; length++ { // no check run can tell which side the swept length 62 is on
 		size := facts.Size{SeqLen: length, Batch: 1}
-		a, err := answers.Quota(quota.AllDrivers, size)
+		a, err := answers.Quota(answer.AllDrivers, size)
 		r.Must(err)
-		piece, _ := toyfleet.PieceAt(answers.Caps(quota.AllDrivers), size)
+		piece, _ := toyfleet.PieceAt(answers.Caps(answer.AllDrivers), size)
 		need := r.FindBoundary(proto.Cell{SeqLen: length, Batch: 1})
 		if most := max(a.AllocatorCap, piece.Bytes(length, 1)); most > need+need/3 {
 			t.Errorf("length %d needs %s, and gets %s", length, need.InMiB(), most.InMiB())

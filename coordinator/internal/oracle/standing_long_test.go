@@ -11,7 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -133,7 +133,7 @@ func checkOwnSizesAreTrusted(o *oracle, sweeps []*registry.Sweep) {
 	for _, model := range lists.Distinct(o.GPUs, modelOf) {
 		for _, c := range cells {
 			size := facts.Size{SeqLen: c.SeqLen, Batch: c.Batch}
-			q := oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind}
+			q := oracleQuestion{size, model, answer.AllDrivers, c.Env, c.QuotaKind}
 			if doubts := o.findQuotaDoubts(q); len(doubts) > 0 {
 				o.reject(standingProperty, "%s is called trusted, but %v has %q", sweeps[0].Name, q, doubts.Messages())
 			}

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -21,8 +22,8 @@ const Stages = 3
 func (b Book) Due(jobs [][]registry.GroupKey) (due []registry.Revision) {
 	for _, job := range jobs {
 		like := b.sample(job[0])
-		inUse := b.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU)
-		drivers := lists.Map(inUse, func(d quota.Driver) string { return d.Version })
+		inUse := b.ListDrivers([]string{answer.AllDrivers}, like.Origin, like.Group.GPU)
+		drivers := lists.Map(inUse, func(d parts.Driver) string { return d.Version })
 		next := b.dueForGroups(job)
 		if len(next) == 0 && drivers != nil {
 			next = b.dueForAllDrivers(job, drivers)

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -22,7 +23,8 @@ func (r *Rig) answers(driver string) (text string) {
 	view := r.Replica.View()
 	adviser := quota.Adviser{View: view, Now: r.Now, Agents: r.known}
 	for _, length := range []int{64, 65} {
-		q := quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: driver}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
+		q := answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: driver}, SeqLen: length, Batch: 1,
+			Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
 		a, err := adviser.Recommend(q)
 		r.Must(err)
 		replicas, err := adviser.ReplicasOn(q, 0)
@@ -48,11 +50,12 @@ func (r *Rig) FullAdviser() quota.Adviser {
 		}}}
 }
 
-func QuestionAbout(length int) quota.Question {
-	return quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
+func QuestionAbout(length int) answer.Question {
+	return answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: length, Batch: 1,
+		Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
 }
 
-func (r *Rig) QuotaOf(length int) quota.Recommendation {
+func (r *Rig) QuotaOf(length int) answer.Recommendation {
 	r.T.Helper()
 	a, err := r.FullAdviser().Recommend(QuestionAbout(length))
 	r.Must(err)
@@ -65,9 +68,9 @@ type Answers struct {
 	Book revision.Book
 }
 
-func (a Answers) Quota(driver string, size facts.Size) (quota.Recommendation, error) {
-	return a.Recommend(quota.Question{
-		Subject: quota.Subject{Workload: Workload, Driver: driver},
+func (a Answers) Quota(driver string, size facts.Size) (answer.Recommendation, error) {
+	return a.Recommend(answer.Question{
+		Subject: answer.Subject{Workload: Workload, Driver: driver},
 		SeqLen:  size.SeqLen,
 		Batch:   size.Batch,
 		Kind:    proto.QuotaAllocator,
@@ -78,9 +81,9 @@ func (a Answers) Quota(driver string, size facts.Size) (quota.Recommendation, er
 // Query returns that for one driver's own formula, or for all drivers.
 func (a Answers) Query(driver string) (q revision.Query) {
 	q.Groups = lists.Keep(a.View.GroupKeys(), func(key registry.GroupKey) bool {
-		return driver == quota.AllDrivers || a.View.Revisions(key)[0].Models[0].Group.Driver == driver
+		return driver == answer.AllDrivers || a.View.Revisions(key)[0].Models[0].Group.Driver == driver
 	})
-	if driver == quota.AllDrivers {
+	if driver == answer.AllDrivers {
 		q.Drivers = a.ListDrivers([]string{driver}, proto.OriginSimulated, sim.GPU)
 		q.All = true
 	}

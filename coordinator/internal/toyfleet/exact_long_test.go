@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -31,7 +31,7 @@ func TestAModelThatForesawItsRunsIsNotOverruledWhereThePeakFalls(t *testing.T) {
 	r.WantTrusted("after the sweep", Sizes{64, 256, 4, []int{2, 3, 4}})
 	answers := r.ToyAnswers()
 	for length := 81; length < 256; length += 6 {
-		a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 3})
+		a, err := answers.Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: 3})
 		r.Must(err)
 		if need := r.FindBoundary(proto.Cell{SeqLen: length, Batch: 3}); a.AllocatorCap > need+need/25 {
 			t.Errorf("length %d needs %s, and gets %s", length, need.InMiB(), a.AllocatorCap.InMiB())
@@ -45,7 +45,7 @@ func TestAGuessedTensorGetsAnAllowanceUnlessItsSizeHasRun(t *testing.T) {
 	r.Toy.Shape = oneMoreTensor(func(length, _ int) int { return 2 + length*length%7 })
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 256], batch: [4]"})
 	for length := 160; length <= 256; length++ {
-		a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 4})
+		a, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: 4})
 		r.Must(err)
 		hasRun := slices.ContainsFunc(r.Toy.Runs, func(run *Run) bool { return run.Cell.SeqLen == length })
 		hasAllowance := slices.ContainsFunc(a.Margins, func(m sizing.Margin) bool {

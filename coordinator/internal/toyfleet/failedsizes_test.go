@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
@@ -24,7 +23,7 @@ func (r *Rig) failAt(length int, spoil func(proto.Task, *proto.Result)) {
 
 // listAdviceAt returns all that the quota and the formula of a length say.
 func (r *Rig) listAdviceAt(length int) []string {
-	recommended, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
+	recommended, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
 	ofQuota := fmt.Sprint(err)
 	if err == nil {
 		ofQuota = fmt.Sprint(recommended.Reasons, recommended.DescribeChecks())
@@ -71,9 +70,9 @@ func TestARangeIsNotToldToSweepASizeThatDidNotFit(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 60, 80, 9000]", Search: "checks: 2"})
-	lengths, err := quota.ParseLengths("40,9000")
+	lengths, err := answer.ParseLengths("40,9000")
 	r.Must(err)
-	question := quota.Question{Subject: quota.Subject{Workload: Workload}, Batch: 1, Kind: proto.QuotaAllocator}
+	question := answer.Question{Subject: answer.Subject{Workload: Workload}, Batch: 1, Kind: proto.QuotaAllocator}
 	_, err = r.FullAdviser().Answer(answer.Job{Question: question, Lengths: lengths})
 	if said := fmt.Sprint(err); !strings.Contains(said, "does not fit the") || strings.Contains(said, "sweep them") {
 		t.Errorf("got %s", said)
@@ -84,8 +83,8 @@ func TestTheAdviceForUnsweptSettingsLeadsToTrust(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 60, 80]"})
-	job := quota.Subject{Workload: Workload, Env: map[string]string{allocator.EnvConf: "expandable_segments:True"}}
-	question := quota.Question{Subject: job, SeqLen: 53, Batch: 1, Kind: proto.QuotaAllocator}
+	job := answer.Subject{Workload: Workload, Env: map[string]string{allocator.EnvConf: "expandable_segments:True"}}
+	question := answer.Question{Subject: job, SeqLen: 53, Batch: 1, Kind: proto.QuotaAllocator}
 	if before := r.recommend(question); !strings.Contains(fmt.Sprint(before.Warnings()), "add them to axes.env") {
 		t.Errorf("got %v", before.Reasons)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -23,7 +24,7 @@ func TestManyInputsGetRoomForTheirFFTPlans(t *testing.T) {
 		r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48, 64]"})
 		one, err := r.FullAdviser().Recommend(askAboutToy(64, ""))
 		r.Must(err)
-		many, err := r.FullAdviser().ForStream(askAboutToy(0, ""), lengths, "")
+		many, err := r.FullAdviser().Answer(answer.Job{Question: askAboutToy(0, ""), Lengths: lengths})
 		r.Must(err)
 		room := (many.Reserve - many.AllocatorCap) - (one.Reserve - one.AllocatorCap)
 		if room != want || !many.Trusted {

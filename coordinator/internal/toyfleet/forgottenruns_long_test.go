@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -47,7 +47,7 @@ func TestAnOversizedJobReportLeavesTheFormulaAlone(t *testing.T) {
 func TestASpotCheckRaisesTheBatchSizesBetween(t *testing.T) {
 	r := newPolicyRig(t, NewCardMemory(), 1, "seq_len: [64, 68], batch: [1, 2, 4], driver: installed")
 	capAt := func(batch int) proto.Bytes {
-		question := quota.Question{Subject: quota.Subject{Workload: "esmfold"}, SeqLen: 68, Batch: batch}
+		question := answer.Question{Subject: answer.Subject{Workload: "esmfold"}, SeqLen: 68, Batch: batch}
 		question.Origin = proto.OriginSimulated
 		question.Kind = proto.QuotaAllocator
 		return r.recommend(question).AllocatorCap

@@ -9,7 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -301,7 +301,7 @@ func TestAllDriversRestsOnTheInventory(t *testing.T) {
 	wantAll := func(want, when string) {
 		t.Helper()
 		r.Settle()
-		if got := r.answers(quota.AllDrivers); got != want || high == low {
+		if got := r.answers(answer.AllDrivers); got != want || high == low {
 			t.Fatalf("%s:\n%s\nwant\n%s", when, got, want)
 		}
 	}
@@ -327,7 +327,7 @@ func TestAllDriversRestsOnTheInventory(t *testing.T) {
 	forgotten := r.Replica.View()
 
 	r.SignOff(upgraded)
-	if got := r.answers(quota.AllDrivers); got != high {
+	if got := r.answers(answer.AllDrivers); got != high {
 		t.Errorf("before the leader has stored the sign-off:\n%s", got)
 	}
 	forget()

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
@@ -88,7 +88,7 @@ func TestWithoutAPolicyTheWarningNamesTheRunAndTheCommand(t *testing.T) {
 	r := NewToyRig(t, sim.Driver)
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 80]"})
 	r.GrowAndShow(32)
-	a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 80, Batch: 1})
+	a, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: 80, Batch: 1})
 	r.Must(err)
 	text := strings.Join(a.WarningList().Only(warning.OutOfDate).Messages(), "\n")
 	run := r.Replica.View().Inventory.Increases.LastGrownRun()

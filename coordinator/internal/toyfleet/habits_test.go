@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -26,9 +26,9 @@ func listWarningsAt(r *Rig, length int) []warning.List {
 func listWarningsOf(r *Rig, size facts.Size) []warning.List {
 	r.T.Helper()
 	answers := r.ToyAnswers()
-	a, err := answers.Quota(quota.AllDrivers, size)
+	a, err := answers.Quota(answer.AllDrivers, size)
 	r.Must(err)
-	piece, hasPiece := PieceAt(answers.Caps(quota.AllDrivers), size)
+	piece, hasPiece := PieceAt(answers.Caps(answer.AllDrivers), size)
 	if !hasPiece {
 		r.T.Fatalf("%v has no formula", size)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -31,7 +32,8 @@ func (r *Rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int)
 	adviser := quota.Adviser{View: view, Now: r.Now, Agents: r.known}
 	for _, length := range []int{64, 72, 80, 96} {
 		for _, kind := range []proto.QuotaKind{proto.QuotaAllocator, proto.QuotaProcess} {
-			a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: length, Batch: 1, Kind: kind})
+			a, err := adviser.Recommend(answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: "all"},
+				SeqLen: length, Batch: 1, Kind: kind})
 			r.Must(err)
 			amounts = append(amounts, a.Reserve)
 			if a.HasReason(warning.OutOfDate) {
@@ -100,7 +102,8 @@ func TestACarriedOverReserveFollowsAFirmwareUpdate(t *testing.T) {
 	r.check()
 	reserve := func() proto.Bytes {
 		adviser := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
-		a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all", ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator})
+		a, err := adviser.Recommend(answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: "all",
+			ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator})
 		r.Must(err)
 		return a.Reserve
 	}
@@ -120,10 +123,11 @@ func TestACarriedOverReserveFollowsAFirmwareUpdate(t *testing.T) {
 func TestAnswersFollowTheUsualCard(t *testing.T) {
 	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
 	r.Sweep("")
-	ask := func() (quota.Replicas, string) {
+	ask := func() (answer.Replicas, string) {
 		r.check()
 		adviser := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
-		replicas, err := adviser.ReplicasOn(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator}, 0)
+		replicas, err := adviser.ReplicasOn(answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: "all"},
+			SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator}, 0)
 		r.Must(err)
 		return replicas, strings.Join(replicas.At.Messages(), "\n")
 	}

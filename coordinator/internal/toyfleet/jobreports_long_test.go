@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
@@ -179,7 +179,7 @@ func testReportedMiss(t *testing.T, memory *CardMemory) {
 
 func testFalseReports(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 2, "seq_len: [64, 84, 104], driver: installed")
-	before := map[int]quota.Recommendation{}
+	before := map[int]answer.Recommendation{}
 	var lies []jobreport.Report
 	for length := 64; length <= 104; length++ {
 		lies = append(lies, r.ReportAt(length, jobreport.OutOfMemory))

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
@@ -147,7 +146,7 @@ func TestNoTrustedQuotaIsTooLowWhileTheMemoryModelCannotBeRead(t *testing.T) {
 			for batch := 1; batch <= 4; batch++ {
 				for length := 25; length <= 100; length++ {
 					size := facts.Size{SeqLen: length, Batch: batch}
-					a, err := answers.Quota(quota.AllDrivers, size)
+					a, err := answers.Quota(answer.AllDrivers, size)
 					r.Must(err)
 					if a.Basis == answer.BasisNeighbour && jump.Kind == Falls {
 						t.Fatalf("%v is estimated from the cells around it, which may lie beyond a fall", size)

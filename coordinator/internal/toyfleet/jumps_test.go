@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -20,7 +20,7 @@ func (r *Rig) wantTight(s Sizes) {
 	answers := r.ToyAnswers()
 	for _, batch := range s.Batches {
 		for length := s.From; length <= s.To; length += s.Step {
-			a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: batch})
+			a, err := answers.Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: batch})
 			r.Must(err)
 			need := r.FindBoundary(proto.Cell{SeqLen: length, Batch: batch})
 			if a.AllocatorCap > need+need/10 {
@@ -50,7 +50,7 @@ func (c jumpCase) run(t *testing.T) {
 	}
 	r.WantTrusted("after the sweep", c.all)
 	r.wantTight(c.all)
-	for _, piece := range r.ToyAnswers().Caps(quota.AllDrivers) {
+	for _, piece := range r.ToyAnswers().Caps(answer.AllDrivers) {
 		report, _ := r.Replica.View().Report(id)
 		for _, j := range lists.Keep(report.Jumps, proto.Jump.IsLocated) {
 			if piece.Domain.Contains(j.SeqLen[0], j.Batch[0]) && piece.Domain.Contains(j.SeqLen[1], j.Batch[0]) {
@@ -68,8 +68,8 @@ func TestTheLargestLengthEndsBeforeAFallThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	r := NewJumpRig(t, Jump{Falls, 64})
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 56, 80]", Search: "certify: none"})
-	q := quota.Question{
-		Subject: quota.Subject{Workload: Workload, GPU: sim.GPU, Driver: sim.Driver},
+	q := answer.Question{
+		Subject: answer.Subject{Workload: Workload, GPU: sim.GPU, Driver: sim.Driver},
 		Batch:   1,
 		Kind:    proto.QuotaAllocator,
 		Origin:  proto.OriginSimulated,
@@ -78,7 +78,7 @@ func TestTheLargestLengthEndsBeforeAFallThatDoesNotFit(t *testing.T) {
 	if after := r.FindBoundary(proto.Cell{SeqLen: 80, Batch: 1}); after > limit/2+limit/4 {
 		t.Fatalf("length 80 needs %s, so it may not fit %s", after.InMiB(), limit.InMiB())
 	}
-	largest, err := r.FullAdviser().MaxSeqLen(q, limit)
+	largest, err := r.FullAdviser().FindLargest(q, limit)
 	r.Must(err)
 	if largest.Value < 48 || largest.Value > 52 {
 		t.Errorf("the largest length is %d, although 52 is the last before one that does not fit", largest.Value)

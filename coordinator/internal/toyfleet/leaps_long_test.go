@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -38,9 +38,9 @@ func TestWorkspacesAreLeftOutOnlyIfTheJobCanDoWithoutThem(t *testing.T) {
 
 		answers := r.ToyAnswers()
 		size := facts.Size{SeqLen: 300, Batch: 4}
-		a, err := answers.Quota(quota.AllDrivers, size)
+		a, err := answers.Quota(answer.AllDrivers, size)
 		r.Must(err)
-		piece, _ := PieceAt(answers.Caps(quota.AllDrivers), size)
+		piece, _ := PieceAt(answers.Caps(answer.AllDrivers), size)
 		saysAdaptive := func(reason proto.Reason) bool { return strings.HasPrefix(reason.Message, "adaptive: ") }
 		for _, reasons := range [][]proto.Reason{a.Reasons, piece.Reasons} {
 			if slices.ContainsFunc(reasons, saysAdaptive) == c.needsWorkspaces {

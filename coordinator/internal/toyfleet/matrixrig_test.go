@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
@@ -153,10 +154,10 @@ func (r *matrixRig) pickSizes(report proto.Report) (sizes []proto.Cell) {
 	return sizes
 }
 
-func askAbout(adviser quota.Adviser, c proto.Cell) (quota.Recommendation, error) {
-	subject := quota.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, Driver: c.Driver,
+func askAbout(adviser quota.Adviser, c proto.Cell) (answer.Recommendation, error) {
+	subject := answer.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, Driver: c.Driver,
 		ChunkSize: c.ChunkSize, Env: c.Env}
-	return adviser.Recommend(quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind,
+	return adviser.Recommend(answer.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind,
 		Origin: proto.OriginSimulated})
 }
 
@@ -188,25 +189,25 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 			continue
 		}
 		piece, hasFormula := findFormula(adviser, c)
-		answer, err := askAbout(adviser, c)
+		got, err := askAbout(adviser, c)
 		if err != nil {
 			if hasFormula {
 				r.T.Errorf("%s has a formula but no quota: %v", c, err)
 			}
 			continue
 		}
-		passes, _ := truth.Passes(answer.Quota)
+		passes, _ := truth.Passes(got.Quota)
 		// As the answer warns, a bisection can miss a fail band. A replay of the cell's recording cannot.
-		isBisected := answer.Basis == quota.BasisBoundary && answer.CellState != proto.CellCertified
+		isBisected := got.Basis == answer.BasisBoundary && got.CellState != proto.CellCertified
 		isBelowBand := passes && isBisected && !r.hasRecorded(c)
-		if answer.Quota < truth.Boundary() && !isBelowBand {
-			r.T.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), answer.Quota, answer.Basis)
+		if got.Quota < truth.Boundary() && !isBelowBand {
+			r.T.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), got.Quota, got.Basis)
 		}
 		if !hasFormula {
 			continue
 		}
-		if formula := piece.Bytes(c.SeqLen, c.Batch); formula < answer.Quota {
-			r.T.Errorf("%s gets %s from a %s, above its formula's %s", c, answer.Quota, answer.Basis, formula)
+		if formula := piece.Bytes(c.SeqLen, c.Batch); formula < got.Quota {
+			r.T.Errorf("%s gets %s from a %s, above its formula's %s", c, got.Quota, got.Basis, formula)
 		}
 		if piece.Fit != nil && isOneUsefulSum(*piece.Fit) {
 			r.checkFit(*piece.Fit, findPeakError(adviser, c), c)
@@ -288,6 +289,6 @@ func (r *matrixRig) hasRecorded(c proto.Cell) bool {
 	return false
 }
 
-func describeQuota(answer quota.Recommendation) string {
-	return fmt.Sprintf("%s (%s from %+v, and %+v)", answer.Quota, answer.Boundary, answer.Evidence, answer.Margins)
+func describeQuota(got answer.Recommendation) string {
+	return fmt.Sprintf("%s (%s from %+v, and %+v)", got.Quota, got.Boundary, got.Evidence, got.Margins)
 }

@@ -6,17 +6,17 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 const expandableSegments = "expandable_segments:True"
 
-func askAboutToy(length int, conf string) quota.Question {
+func askAboutToy(length int, conf string) answer.Question {
 	env := proto.Cell{}.WithOwnSettings(conf).Env
-	return quota.Question{
-		Subject: quota.Subject{Workload: Workload, Driver: quota.AllDrivers, Env: env},
+	return answer.Question{
+		Subject: answer.Subject{Workload: Workload, Driver: answer.AllDrivers, Env: env},
 		SeqLen:  length,
 		Batch:   1,
 		Kind:    proto.QuotaAllocator,
@@ -43,7 +43,7 @@ func TestAJobThatSetsUpTheAllocatorGetsWhatItsSettingsWouldInTheMatrix(t *testin
 				t.Fatalf("%s, length %d: got %s, want %s: %v", conf, length, got.Boundary, want.Boundary, got.Reasons)
 			}
 		}
-		many, err := own.FullAdviser().ForStream(askAboutToy(0, ""), []int{32, 40, 64}, "")
+		many, err := own.FullAdviser().Answer(answer.Job{Question: askAboutToy(0, ""), Lengths: []int{32, 40, 64}})
 		if err != nil || !many.Trusted {
 			t.Errorf("%s, many inputs: %v, %v", conf, many.Reasons, err)
 		}
@@ -84,12 +84,12 @@ func TestSettingsThatDependOnTheSizeAreNotReplayedAtOthers(t *testing.T) {
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48, 64]"})
 	answers := r.ToyAnswers()
 	for length := 32; length <= 64; length++ {
-		a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
+		a, err := answers.Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
 		r.Must(err)
 		cell := proto.Cell{SeqLen: length, Batch: 1}
 		limit := allocator.Limit{Cap: int64(a.AllocatorCap)}
 		passes, err := r.Toy.Passes(cell.WithOwnSettings(r.Toy.OwnSettings(cell)), 0, limit)
-		if err != nil || a.Basis == quota.BasisProgram || !passes {
+		if err != nil || a.Basis == answer.BasisProgram || !passes {
 			t.Errorf("length %d gets %s from a %s: %v", length, a.AllocatorCap, a.Basis, err)
 		}
 	}

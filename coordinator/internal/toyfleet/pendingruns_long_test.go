@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -127,7 +127,7 @@ func testWeightsGrowDuringCheck(t *testing.T, memory *CardMemory) {
 		r.Step()
 	}
 	r.Must(r.FindAnswerBelowRun()) // the new version does not have the reported size yet
-	job := quota.Job{Question: QuestionAbout(72), Lengths: []int{64, 71, 72}}
+	job := answer.Job{Question: QuestionAbout(72), Lengths: []int{64, 71, 72}}
 	if a, err := r.FullAdviser().Answer(job); err == nil && a.Reserve < largeReserve {
 		t.Errorf("a job with many inputs gets %s", a.Reserve.InMiB())
 	}
@@ -306,7 +306,7 @@ func testLastReportsAreStored(t *testing.T, memory *CardMemory) {
 func testRangeCoversRuns(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, "seq_len: [64, 66, 68, 70, 72], driver: installed")
 	r.Install(LargeScript + OnlyAt(66))
-	job := quota.Job{Question: QuestionAbout(72), Lengths: []int{64, 66, 72}}
+	job := answer.Job{Question: QuestionAbout(72), Lengths: []int{64, 66, 72}}
 	r.stepUntilRunsOf(66)
 	for range 3 { // the spot check has the run at first, and then the new version
 		if a, err := r.FullAdviser().Answer(job); err != nil || a.Reserve < largeReserve {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -38,7 +39,7 @@ func FormulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
 		}
 		like := book.View.Revisions(family[0])[0].Models[0]
 		var drivers []string
-		for _, d := range book.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU) {
+		for _, d := range book.ListDrivers([]string{answer.AllDrivers}, like.Origin, like.Group.GPU) {
 			drivers = append(drivers, d.Version)
 		}
 		if drivers != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -88,7 +88,7 @@ func (h *updateHistory) findSilentlyLow(updated *Rig) string {
 	}
 	for _, length := range updatedLengths {
 		a, err := h.FullAdviser().Recommend(QuestionAbout(length))
-		if err != nil || a.Basis != quota.BasisBoundary || warningsOf(a) != "" {
+		if err != nil || a.Basis != answer.BasisBoundary || warningsOf(a) != "" {
 			continue
 		}
 		need := updated.QuotaOf(length).Reserve

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -25,7 +26,7 @@ func (r *Rig) formulaReserve(length int) (reserve proto.Bytes) {
 }
 
 // warningsOf returns what an answer says against itself.
-func warningsOf(a quota.Recommendation) string {
+func warningsOf(a answer.Recommendation) string {
 	return strings.Join(a.WarningList().Only(warning.NotCovered, warning.OutOfDate).Messages(), "")
 }
 
@@ -75,7 +76,7 @@ func TestATestRunDoesNotBringBackTheLargerCard(t *testing.T) {
 	r.Sweep("")
 	r.SubmitMatrix("more", "seq_len: [80], driver: installed", "checks: 0, certify: none", false)
 	r.Settle()
-	count := func() quota.Replicas {
+	count := func() answer.Replicas {
 		replicas, err := r.FullAdviser().ReplicasOn(QuestionAbout(64), 0)
 		r.Must(err)
 		return replicas
@@ -401,7 +402,8 @@ func TestTheListOfDriversNamesAnOddGPU(t *testing.T) {
 	odd := func() string {
 		view := r.Replica.View()
 		model := view.Inventory.GPUs[r.GPUs[0].ID].Stack.GPU
-		return quota.Adviser{View: view}.DriverLister()([]string{quota.AllDrivers}, proto.OriginSimulated, model)[0].Odd
+		return quota.Adviser{View: view}.DriverLister()([]string{answer.AllDrivers}, proto.OriginSimulated,
+			model)[0].Odd
 	}
 	if got := odd(); got != "" {
 		t.Errorf("all GPUs are alike, but: %s", got)

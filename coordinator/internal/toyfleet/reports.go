@@ -1,7 +1,7 @@
 package toyfleet
 
 import (
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
@@ -25,7 +25,7 @@ func (r *Rig) Send(reports ...jobreport.Report) {
 // ReportOutOfMemory sends what a job does that has hit the fleet's cap.
 func (r *Rig) ReportOutOfMemory(size facts.Size) {
 	r.T.Helper()
-	a, err := r.ToyAnswers().Quota(quota.AllDrivers, size)
+	a, err := r.ToyAnswers().Quota(answer.AllDrivers, size)
 	r.Must(err)
 	question := jobreport.Question{Workload: Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
 		SeqLen: size.SeqLen, Batch: size.Batch}

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -28,9 +29,9 @@ func (r *setRig) keptAdviser() quota.Adviser {
 	return a
 }
 
-func (r *setRig) questionFor(size facts.Size) quota.Question {
-	return quota.Question{
-		Subject: quota.Subject{Workload: Workload, Driver: quota.AllDrivers, ChunkSize: r.chunkSize},
+func (r *setRig) questionFor(size facts.Size) answer.Question {
+	return answer.Question{
+		Subject: answer.Subject{Workload: Workload, Driver: answer.AllDrivers, ChunkSize: r.chunkSize},
 		SeqLen:  size.SeqLen,
 		Batch:   size.Batch,
 		Kind:    proto.QuotaAllocator,
@@ -38,20 +39,21 @@ func (r *setRig) questionFor(size facts.Size) quota.Question {
 	}
 }
 
-func (r *setRig) askAlone(size facts.Size) quota.Recommendation {
+func (r *setRig) askAlone(size facts.Size) answer.Recommendation {
 	r.T.Helper()
 	own, err := r.keptAdviser().Recommend(r.questionFor(size))
 	r.Must(err)
 	return own
 }
 
-func (r *setRig) askRange(from, to int, loop quota.Loop) quota.Recommendation {
+func (r *setRig) askRange(from, to int, loop answer.Loop) answer.Recommendation {
 	r.T.Helper()
-	var lengths quota.Lengths
+	var lengths answer.Lengths
 	for length := from; length <= to; length++ {
 		lengths = append(lengths, length)
 	}
-	whole, err := r.keptAdviser().ForLoop(r.questionFor(facts.Size{Batch: 1}), lengths, loop)
+	whole, err := r.keptAdviser().Answer(
+		answer.Job{Question: r.questionFor(facts.Size{Batch: 1}), Lengths: lengths, Loop: loop})
 	r.Must(err)
 	return whole
 }
@@ -70,7 +72,7 @@ func (r *setRig) passes(events []allocator.Event, limit proto.Bytes) bool {
 
 // wantCovered fails unless an answer is at least the quota of each size in a domain. If it is trusted, each of those
 // quotas must be too, and the job must pass at each size.
-func (r *setRig) wantCovered(whole quota.Recommendation, members proto.Domain) {
+func (r *setRig) wantCovered(whole answer.Recommendation, members proto.Domain) {
 	r.T.Helper()
 	for batch := members.Batch[0]; batch <= members.Batch[1]; batch++ {
 		for length := members.SeqLen[0]; length <= members.SeqLen[1]; length++ {
@@ -89,7 +91,7 @@ func (r *setRig) wantCovered(whole quota.Recommendation, members proto.Domain) {
 }
 
 // wantLargest fails unless a result is trusted, holds for its members, and is the last that does.
-func (r *setRig) wantLargest(largest quota.Largest, members proto.Domain) {
+func (r *setRig) wantLargest(largest answer.Largest, members proto.Domain) {
 	r.T.Helper()
 	r.wantCovered(largest.At, members)
 	isLast := largest.Next != nil && largest.Next.Quota > largest.Quota
@@ -107,12 +109,12 @@ func TestARangeCoversTheLengthsBeforeAFall(t *testing.T) {
 	t.Parallel()
 	r := &setRig{Rig: NewJumpRig(t, Jump{Falls, 128}), chunkSize: 32}
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 192, 256], chunk_size: [32]"})
-	loop := r.askRange(64, 256, quota.Loop{})
+	loop := r.askRange(64, 256, answer.Loop{})
 	r.wantCovered(loop, singleInputs(64, 256))
 	if loop.Trusted {
 		t.Error("the loop is trusted, although its replay knows nothing of what length 128 leaves in the cache")
 	}
-	r.wantCovered(r.askRange(64, 256, quota.Loop{EmptyCache: true}), singleInputs(64, 256))
+	r.wantCovered(r.askRange(64, 256, answer.Loop{EmptyCache: true}), singleInputs(64, 256))
 }
 
 // The cap covers length 128 alone. But its activations can land in a large segment that a longer input has left.
@@ -121,7 +123,7 @@ func TestALoopIsNotTrustedIfItsReplayMissesWhatOneInputNeeds(t *testing.T) {
 	r := &setRig{Rig: NewJumpRig(t, Jump{Falls, 128}), chunkSize: 32}
 	r.Toy.Activations = 4 * proto.MiB
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 192, 256], chunk_size: [32]"})
-	loop := r.askRange(128, 256, quota.Loop{})
+	loop := r.askRange(128, 256, answer.Loop{})
 	var inputs []facts.Size
 	for length := 128; length <= 256; length++ {
 		inputs = append(inputs, facts.Size{SeqLen: length, Batch: 1})
@@ -143,12 +145,12 @@ func TestARangeThatBeginsBelowTheSweepIsNotTrusted(t *testing.T) {
 	r := &setRig{Rig: NewToyRig(t, sim.Driver)}
 	r.Toy.Hump = 500 * proto.MiB
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [48, 64, 96]"})
-	below := r.askRange(1, 64, quota.Loop{})
+	below := r.askRange(1, 64, answer.Loop{})
 	r.wantCovered(below, singleInputs(1, 64))
 	if !below.WarningList().Has(warning.BeyondSweep) {
 		t.Errorf("the range 1..64 has only the reasons %v", below.Reasons)
 	}
-	inside := r.askRange(48, 64, quota.Loop{})
+	inside := r.askRange(48, 64, answer.Loop{})
 	r.wantCovered(inside, singleInputs(48, 64))
 	if !inside.Trusted {
 		t.Errorf("the range 48..64 has the reasons %v", inside.Reasons)
@@ -164,7 +166,7 @@ func TestEachLengthBelowTheLargestFits(t *testing.T) {
 	if longest := r.askAlone(facts.Size{SeqLen: 256, Batch: 1}); longest.Quota > limit {
 		t.Fatalf("length 256 needs %s, so no shorter one can be overlooked", longest.Quota)
 	}
-	largest, err := r.keptAdviser().MaxSeqLen(r.questionFor(facts.Size{Batch: 1}), limit)
+	largest, err := r.keptAdviser().FindLargest(r.questionFor(facts.Size{Batch: 1}), limit)
 	r.Must(err)
 	r.wantLargest(largest, singleInputs(64, largest.Value))
 }
@@ -178,7 +180,7 @@ func TestEachBatchBelowTheLargestFits(t *testing.T) {
 	if beforeFall := r.askAlone(facts.Size{SeqLen: length, Batch: 3}); beforeFall.Quota <= limit {
 		t.Fatalf("batch 3 needs %s and batch 16 %s, so no smaller one can be overlooked", beforeFall.Quota, limit)
 	}
-	largest, err := r.keptAdviser().MaxBatch(r.questionFor(facts.Size{SeqLen: length}), limit)
+	largest, err := r.keptAdviser().FindLargest(r.questionFor(facts.Size{SeqLen: length}), limit)
 	r.Must(err)
 	r.wantLargest(largest, proto.Domain{SeqLen: facts.Only(length), Batch: proto.Range{1, largest.Value}})
 }

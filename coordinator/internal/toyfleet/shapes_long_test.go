@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
@@ -44,7 +43,7 @@ func TestNoAnswerIsTooLowWhereRunsGoUpAndDown(t *testing.T) {
 				r.Survey("after the sweep", LengthsBetween(64, 256, 1))
 				answers := r.ToyAnswers()
 				for length := 64; length <= 256; length++ {
-					a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
+					a, err := answers.Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
 					r.Must(err)
 					if a.UpperBound {
 						t.Fatalf("length %d is said to need at most %s, and maybe much less", length, a.Boundary)
@@ -73,7 +72,7 @@ func TestAnswersCoverTheNoiseThatASweepHasSeen(t *testing.T) {
 			r.WantTrusted("with the most noise of any run", LengthsBetween(40, 80, 1))
 			answers := r.ToyAnswers()
 			for length := 40; length <= 80; length++ {
-				a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
+				a, err := answers.Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
 				r.Must(err)
 				if a.Basis == answer.BasisNeighbour {
 					t.Fatalf("the memory model is not used at length %d: %v", length, a.Messages())

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -77,7 +78,7 @@ func (r *Rig) findGarbage() map[proto.Digest]bool {
 type takeBackAnswer struct{ boundary, reserve, formula proto.Bytes }
 
 // takeBackAsk answers from a trace store in which trace gc has deleted all that it may.
-func (r *Rig) takeBackAsk(length int, conf string) (answer takeBackAnswer) {
+func (r *Rig) takeBackAsk(length int, conf string) (got takeBackAnswer) {
 	view := r.Replica.View()
 	programs := r.Leader.Programs()
 	deleted := r.findGarbage()
@@ -94,22 +95,23 @@ func (r *Rig) takeBackAsk(length int, conf string) (answer takeBackAnswer) {
 			}
 			return programs.Recording(r.T.Context(), r.Memory, d)
 		}}}
-	q := quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: sim.Driver}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
+	q := answer.Question{Subject: answer.Subject{Workload: "esmfold", Driver: sim.Driver}, SeqLen: length, Batch: 1,
+		Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
 	if conf != "" {
 		q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": conf}
 	}
 	if a, err := adviser.Recommend(q); err == nil {
-		answer.boundary = a.Boundary
-		answer.reserve = a.Reserve
+		got.boundary = a.Boundary
+		got.reserve = a.Reserve
 	}
 	for _, set := range view.Coefficients {
 		for _, c := range set.Models {
 			if c.Target == proto.TargetReserve && c.Group.Env["PYTORCH_CUDA_ALLOC_CONF"] == conf && c.Domain.Contains(length, 1) {
-				answer.formula = max(answer.formula, c.Bytes(length, 1))
+				got.formula = max(got.formula, c.Bytes(length, 1))
 			}
 		}
 	}
-	return answer
+	return got
 }
 
 // takeBackKeeps returns a function that fails the test if a length's answers are no longer what they are now.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -31,12 +31,12 @@ func TestAnswersAreNotTrustedHalfwayThroughANewTorch(t *testing.T) {
 	r := NewToyRig(t, sim.Driver)
 	m := Matrix{Name: "a", Axes: "seq_len: [64, 80, 96]"}
 	r.SweepToy(m)
-	before, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
+	before, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
 	r.Must(err)
 	r.GPUs[0].Odd.Torch = NewTorch
 	r.RestLong()
 	r.AfterCommand = func(registry.Command, registry.View) {
-		a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
+		a, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
 		r.Must(err)
 		tensors := r.Toy.TensorsIn(proto.Cell{SeqLen: 70, Batch: 1, Torch: NewTorch})
 		if oldCap := before.AllocatorCap; a.Trusted && a.AllocatorCap <= oldCap {
@@ -61,7 +61,7 @@ func TestARepeatUnderANewTorchVouchesForNoOtherSize(t *testing.T) {
 	if len(r.Toy.Runs) == runs {
 		t.Fatal("the cell was not repeated")
 	}
-	a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
+	a, err := r.ToyAnswers().Quota(answer.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
 	r.Must(err)
 	if a.Trusted {
 		t.Errorf("the cap of %s is trusted, although only one other size ran under that torch", a.AllocatorCap.InMiB())

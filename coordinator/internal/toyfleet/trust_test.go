@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -66,15 +66,16 @@ func TestAPinIsOutOfDateUntilTheJobIsMeasuredUnderNewFirmware(t *testing.T) {
 func TestPackedInputsAreTrustedOnlyAtSweptBatchSizes(t *testing.T) {
 	r := NewToyRig(t, SameDriver(2)...)
 	r.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [40, 60, 80], batch: [1, 2, 4]"})
-	question := quota.Question{
-		Subject: quota.Subject{Workload: Workload, Driver: sim.Driver},
+	question := answer.Question{
+		Subject: answer.Subject{Workload: Workload, Driver: sim.Driver},
 		Batch:   1,
 		Kind:    proto.QuotaAllocator,
 		Origin:  proto.OriginSimulated,
 	}
 	// 160 tokens hold at most four inputs of length 40, and 200 hold five.
 	for tokens, isTrusted := range map[int]bool{160: true, 200: false} {
-		a, err := r.FullAdviser().ForLoop(question, quota.Lengths{40, 60, 80}, quota.Loop{MaxTokens: tokens})
+		a, err := r.FullAdviser().Answer(
+			answer.Job{Question: question, Lengths: answer.Lengths{40, 60, 80}, Loop: answer.Loop{MaxTokens: tokens}})
 		r.Must(err)
 		if a.Trusted != isTrusted || a.WarningList().Has(warning.BeyondSweep) == isTrusted {
 			t.Errorf("with %d tokens, trusted is %t for the reasons %v", tokens, a.Trusted, a.Reasons)

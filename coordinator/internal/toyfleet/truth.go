@@ -2,7 +2,7 @@ package toyfleet
 
 import (
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -30,11 +30,11 @@ func LengthsBetween(from, to, step int) Sizes { return Sizes{from, to, step, []i
 func (r *Rig) Survey(when string, s Sizes) (untrusted []facts.Size) {
 	r.T.Helper()
 	answers := r.ToyAnswers()
-	caps := answers.Caps(quota.AllDrivers)
+	caps := answers.Caps(answer.AllDrivers)
 	for _, batch := range s.Batches {
 		for length := s.From; length <= s.To; length += s.Step {
 			size := facts.Size{SeqLen: length, Batch: batch}
-			a, err := answers.Quota(quota.AllDrivers, size)
+			a, err := answers.Quota(answer.AllDrivers, size)
 			hasQuota := err == nil && a.Trusted
 			if hasQuota {
 				r.wantPass(when+": the quota", size, a.AllocatorCap)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -170,7 +170,7 @@ func TestAQuotaWithoutADriverCoversTheGPUsOfToday(t *testing.T) {
 	size := facts.Size{SeqLen: 128, Batch: 1}
 	unnamed, err := r.ToyAnswers().Quota("", size)
 	r.Must(err)
-	all, err := r.ToyAnswers().Quota(quota.AllDrivers, size)
+	all, err := r.ToyAnswers().Quota(answer.AllDrivers, size)
 	r.Must(err)
 	if unnamed.Trusted || unnamed.Reserve != all.Reserve {
 		t.Errorf("without a driver, the reserve is %s (trusted: %v), and for all drivers %s",

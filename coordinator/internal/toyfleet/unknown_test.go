@@ -6,10 +6,10 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
-func (r *Rig) recommend(q quota.Question) quota.Recommendation {
+func (r *Rig) recommend(q answer.Question) answer.Recommendation {
 	r.T.Helper()
 	a, err := r.FullAdviser().Recommend(q)
 	r.Must(err)

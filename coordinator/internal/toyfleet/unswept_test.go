@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -17,12 +17,12 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func (r *Rig) askToy(driver string, length int) quota.Recommendation {
+func (r *Rig) askToy(driver string, length int) answer.Recommendation {
 	r.T.Helper()
 	a := r.FullAdviser()
 	a.Now = r.Now
-	subject := quota.Subject{Workload: Workload, Driver: driver}
-	found, err := a.Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator})
+	subject := answer.Subject{Workload: Workload, Driver: driver}
+	found, err := a.Recommend(answer.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator})
 	r.Must(err)
 	return found
 }
@@ -31,7 +31,7 @@ func (r *Rig) pullToyCaps() formulaset.Set {
 	r.T.Helper()
 	a := r.FullAdviser()
 	a.Now = r.Now
-	request := formulalookup.Request{Workload: Workload, Driver: quota.AllDrivers, Targets: []string{"cap"}}
+	request := formulalookup.Request{Workload: Workload, Driver: answer.AllDrivers, Targets: []string{"cap"}}
 	found, err := formulalookup.Find(a, request, nil)
 	r.Must(err)
 	return found.Coefficients
@@ -49,7 +49,7 @@ func newHalfUpgradedRig(t *testing.T) *Rig {
 func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T) {
 	t.Parallel()
 	r := newHalfUpgradedRig(t)
-	for _, driver := range []string{quota.AllDrivers, NextDriver} {
+	for _, driver := range []string{answer.AllDrivers, NextDriver} {
 		doubts := r.askToy(driver, 90).WarningList().Doubts()
 		if !doubts.Has(warning.BeyondSweep) {
 			t.Errorf("driver %s has lost its code: %+v", driver, doubts)
@@ -65,13 +65,14 @@ func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T
 			t.Errorf("the formula: %s", message)
 		}
 	}
-	if notes := strings.Join(r.askToy(quota.AllDrivers, 110).Messages(), "\n"); strings.Contains(notes, "--remeasure") {
+	notes := strings.Join(r.askToy(answer.AllDrivers, 110).Messages(), "\n")
+	if strings.Contains(notes, "--remeasure") {
 		t.Errorf("no driver has swept this size, so measuring again would not help:\n%s", notes)
 	}
 
 	r.StartRemeasure(coordinator.SubmitRequest{Origin: proto.OriginSimulated})
 	r.Settle()
-	if found := r.askToy(quota.AllDrivers, 90); !found.Trusted {
+	if found := r.askToy(answer.AllDrivers, 90); !found.Trusted {
 		t.Errorf("after the cure: %q", found.Messages())
 	}
 }
@@ -113,7 +114,7 @@ func TestNoAnswerIsTrustedUntilEachGPUHasReportedSinceARestore(t *testing.T) {
 	wantTrust(r, size)
 
 	r.restoreWithout(r.GPUs[1])
-	ofQuota := r.askToy(quota.AllDrivers, size.SeqLen).WarningList()
+	ofQuota := r.askToy(answer.AllDrivers, size.SeqLen).WarningList()
 	ofFormula := r.pullToyCaps().Warnings()
 	if !ofQuota.Doubts().Has(warning.Restored) || !ofFormula.Doubts().Has(warning.Restored) {
 		t.Errorf("the quota has %+v, and the formula %+v", ofQuota, ofFormula)

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	settings "github.com/oomfleet/oomfleet/internal/fleet/comparison"
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,13 +22,13 @@ func newVariantRig(t *testing.T, memory *CardMemory, policy string) (*Rig, proto
 	return r, r.quotaWith("recycles", "1").Reserve
 }
 
-func (r *Rig) askWith(params map[string]string) (quota.Recommendation, error) {
+func (r *Rig) askWith(params map[string]string) (answer.Recommendation, error) {
 	q := QuestionAbout(64)
 	q.Params = params
 	return r.FullAdviser().Recommend(q)
 }
 
-func (r *Rig) quotaWith(name, value string) quota.Recommendation {
+func (r *Rig) quotaWith(name, value string) answer.Recommendation {
 	r.T.Helper()
 	a, err := r.askWith(map[string]string{name: value})
 	r.Must(err)
@@ -55,8 +55,8 @@ func (r *Rig) wantVariants(small proto.Bytes, want ...string) {
 func (r *Rig) wantAmbiguous(text string) {
 	r.T.Helper()
 	_, err := r.askWith(nil)
-	refusal, _ := errors.AsType[*quota.Refusal](err)
-	if refusal == nil || refusal.Code != quota.Ambiguous || !strings.Contains(refusal.Why, text) {
+	refusal, _ := errors.AsType[*answer.Refusal](err)
+	if refusal == nil || refusal.Code != answer.Ambiguous || !strings.Contains(refusal.Why, text) {
 		r.T.Fatalf("got %v, want a question for %s", err, text)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -58,7 +58,7 @@ func (s *leapsScore) add(t *testing.T, job toyfleet.Convolutions) {
 	z.SweepToy(toyfleet.Matrix{Name: "a", Axes: axes})
 
 	answers := toyfleet.Answers{Adviser: z.adviser(), Book: revision.Open(z.Replica.View(), &z.index)}
-	caps := answers.Caps(quota.AllDrivers)
+	caps := answers.Caps(answer.AllDrivers)
 	batchRange := proto.Range{batches[0], slices.Max(batches)}
 	swept := listSizesIn(proto.Domain{SeqLen: proto.Range{256, 512}, Batch: batchRange})
 	draw := rand.New(rand.NewPCG(job.Seed, 1))
@@ -104,7 +104,7 @@ func (z *zooRig) runManyInputs(batch int, orders *rand.Rand) {
 	for length := 256; length <= 512; length += 16 {
 		lengths = append(lengths, length)
 	}
-	r, err := z.adviser().ForStream(zooQuestion(facts.Size{Batch: batch}), lengths, "")
+	r, err := z.adviser().Answer(answer.Job{Question: zooQuestion(facts.Size{Batch: batch}), Lengths: lengths})
 	if err != nil || !r.Trusted {
 		return
 	}

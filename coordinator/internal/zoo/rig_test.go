@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -63,9 +64,9 @@ func (z *zooRig) adviser() quota.Adviser {
 	return a
 }
 
-func zooQuestion(size facts.Size) quota.Question {
-	return quota.Question{
-		Subject: quota.Subject{Workload: toyfleet.Workload, Driver: quota.AllDrivers},
+func zooQuestion(size facts.Size) answer.Question {
+	return answer.Question{
+		Subject: answer.Subject{Workload: toyfleet.Workload, Driver: answer.AllDrivers},
 		SeqLen:  size.SeqLen,
 		Batch:   size.Batch,
 		Kind:    proto.QuotaAllocator,
@@ -151,7 +152,7 @@ func (z *zooRig) askQuota(way zooWay, size facts.Size) zooAnswer {
 // askAboutSizes asks for the quotas and the formula's values of random sizes.
 func (z *zooRig) askAboutSizes(count int) {
 	answers := toyfleet.Answers{Adviser: z.adviser(), Book: revision.Open(z.Replica.View(), &z.index)}
-	caps := answers.Caps(quota.AllDrivers)
+	caps := answers.Caps(answer.AllDrivers)
 	for range count {
 		size := z.job.drawSize(z.questions)
 		z.judgeSingle(z.askQuota(byQuota, size))
@@ -181,7 +182,7 @@ func (z *zooRig) askAboutSets() {
 func (z *zooRig) askRange(way zooWay, lengths proto.Range, batch int) {
 	members := listSizesIn(proto.Domain{SeqLen: lengths, Batch: facts.Only(batch)})
 	asked := lists.Map(members, func(s facts.Size) int { return s.SeqLen })
-	r, err := z.adviser().ForStream(zooQuestion(facts.Size{Batch: batch}), asked, "")
+	r, err := z.adviser().Answer(answer.Job{Question: zooQuestion(facts.Size{Batch: batch}), Lengths: asked})
 	z.judge(zooAnswer{way, r.AllocatorCap, err == nil && r.Trusted, members})
 }
 
@@ -193,7 +194,7 @@ func (z *zooRig) limitAround(size facts.Size) proto.Bytes {
 
 func (z *zooRig) askLongest(around facts.Size) {
 	limit := z.limitAround(around)
-	largest, err := z.adviser().MaxSeqLen(zooQuestion(facts.Size{Batch: around.Batch}), limit)
+	largest, err := z.adviser().FindLargest(zooQuestion(facts.Size{Batch: around.Batch}), limit)
 	lengths := proto.Range{z.job.smallest().SeqLen, largest.Value}
 	members := listSizesIn(proto.Domain{SeqLen: lengths, Batch: facts.Only(around.Batch)})
 	z.judge(zooAnswer{byMaxSeqLen, limit, err == nil && largest.At.Trusted, members})
@@ -201,7 +202,7 @@ func (z *zooRig) askLongest(around facts.Size) {
 
 func (z *zooRig) askLargestBatch(around facts.Size) {
 	limit := z.limitAround(around)
-	largest, err := z.adviser().MaxBatch(zooQuestion(facts.Size{SeqLen: around.SeqLen}), limit)
+	largest, err := z.adviser().FindLargest(zooQuestion(facts.Size{SeqLen: around.SeqLen}), limit)
 	batches := proto.Range{z.job.smallest().Batch, largest.Value}
 	members := listSizesIn(proto.Domain{SeqLen: facts.Only(around.SeqLen), Batch: batches})
 	z.judge(zooAnswer{byMaxBatch, limit, err == nil && largest.At.Trusted, members})

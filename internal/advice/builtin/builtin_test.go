@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
@@ -22,8 +23,9 @@ func newAdviser(t *testing.T) quota.Adviser {
 	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}
 }
 
-func question(seqLen, batch, chunk int, params ...string) quota.Question {
-	q := quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, ChunkSize: chunk, Params: map[string]string{}}, SeqLen: seqLen, Batch: batch, Kind: proto.QuotaAllocator}
+func question(seqLen, batch, chunk int, params ...string) answer.Question {
+	q := answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, ChunkSize: chunk,
+		Params: map[string]string{}}, SeqLen: seqLen, Batch: batch, Kind: proto.QuotaAllocator}
 	for _, pair := range params {
 		name, value, _ := strings.Cut(pair, "=")
 		q.Params[name] = value
@@ -34,7 +36,7 @@ func question(seqLen, batch, chunk int, params ...string) quota.Question {
 // The boundaries are of whole real runs on an H200, from which no model was made.
 func TestAnswersMatchRealRuns(t *testing.T) {
 	a := newAdviser(t)
-	for mib, q := range map[proto.Bytes]quota.Question{
+	for mib, q := range map[proto.Bytes]answer.Question{
 		11014: question(384, 1, 0, "stem=float16", "convert=cpu"), 16398: question(384, 1, 0, "stem=float32"), 13614: question(384, 1, 0, "stem=float16", "convert=gpu"),
 		13110: question(769, 1, 64), 12110: question(640, 1, 128), 14322: question(257, 1, 128, "stem=float32", "recycles=3"),
 	} {
@@ -60,10 +62,12 @@ func TestNoHoles(t *testing.T) {
 			}
 		}
 	}
-	if r, err := a.MaxBatch(question(100, 1, 0), 12*proto.GiB); err != nil || r.Value < 16 || r.Next == nil || r.Next.Quota <= 12*proto.GiB {
-		t.Errorf("the largest batch is %d, %v", r.Value, err)
+	batch, err := a.FindLargest(question(100, 0, 0), 12*proto.GiB)
+	isLargest := batch.Next != nil && batch.Next.Quota > 12*proto.GiB
+	if err != nil || batch.Value < 16 || !isLargest {
+		t.Errorf("the largest batch is %d, %v", batch.Value, err)
 	}
-	r, err := a.ForStream(question(1, 2, 32, "stem=float32"), quota.Lengths{1, 17, 90}, quota.AnyOrder)
+	r, err := a.Answer(answer.Job{Question: question(1, 2, 32, "stem=float32"), Lengths: answer.Lengths{1, 17, 90}})
 	if err != nil || r.Stream.StandIns != 0 || r.Boundary < 13*proto.GiB {
 		t.Errorf("many inputs: %v, %+v, %v", r.Boundary, r.Stream, err)
 	}
@@ -74,7 +78,7 @@ func TestCapCoversWhatTheQuestionLeavesOpen(t *testing.T) {
 	otherCard := question(1301, 1, 64, "stem=float32", "recycles=1")
 	otherCard.GPU = "RTX 5090"
 	for _, c := range []struct {
-		q    quota.Question
+		q    answer.Question
 		vary func(workloads.Model) *workloads.Model
 	}{{question(1387, 1, 128), workloads.Model.WithDefaultRecycles}, {otherCard, workloads.Model.WithSmallWorkspace}} {
 		m, _ := workloads.Open(c.q.Workload, c.q.Params)
@@ -120,7 +124,8 @@ func TestSettingsThatTakeAnyQuota(t *testing.T) {
 func TestRefusalsNameWhatIsNotCovered(t *testing.T) {
 	workspace := question(256, 1, 0)
 	workspace.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": "16:8"}
-	for want, q := range map[string]quota.Question{"trunk": question(256, 1, 0, "trunk=float16"), "CUBLAS": workspace, "any GPU": question(1_000_000, 100_000, 0)} {
+	for want, q := range map[string]answer.Question{"trunk": question(256, 1, 0, "trunk=float16"), "CUBLAS": workspace,
+		"any GPU": question(1_000_000, 100_000, 0)} {
 		if _, err := newAdviser(t).Recommend(q); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v; want a refusal that names %s", err, want)
 		}
@@ -129,7 +134,7 @@ func TestRefusalsNameWhatIsNotCovered(t *testing.T) {
 
 func TestLongestInChunksNamesTheLengthsThatNeedMore(t *testing.T) {
 	a := newAdviser(t)
-	onCard := func(seqLen, chunk int) quota.Question {
+	onCard := func(seqLen, chunk int) answer.Question {
 		q := question(seqLen, 1, chunk)
 		q.GPU = "RTX 5090"
 		return q

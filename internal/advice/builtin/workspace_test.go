@@ -3,7 +3,7 @@ package builtin_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -42,7 +42,7 @@ func TestWorkspaceConfigMatchesRealRuns(t *testing.T) {
 }
 
 func TestALargeWorkspaceCountsInsideAndOutsideTheAllocator(t *testing.T) {
-	ask := func(value string) quota.Recommendation {
+	ask := func(value string) answer.Recommendation {
 		q := question(256, 1, 0)
 		q.GPU = "RTX 5090"
 		q.Env = map[string]string{workloads.WorkspaceVariable: value, "NVIDIA_TF32_OVERRIDE": "0"}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -87,24 +87,24 @@ func (s statusError) Error() string  { return "refused" }
 func (s statusError) GetStatus() int { return int(s) }
 
 func TestOnlyAFleetsRunsOfTheSameJobCount(t *testing.T) {
-	planned := quota.Question{Subject: quota.Subject{Workload: "esmfold", Params: must(openModel(nil)).Params}}
+	planned := answer.Question{Subject: answer.Subject{Workload: "esmfold", Params: must(openModel(nil)).Params}}
 	for i, c := range []struct {
 		gpu     string
 		params  map[string]string
-		basis   quota.Basis
+		basis   answer.Basis
 		err     error
 		answers int
 	}{
-		{"Tesla T4", map[string]string{"stem": "bfloat16", "recycles": "1"}, quota.BasisProgram, nil, 1},
-		{"L4", nil, quota.BasisProgram, nil, 0},
-		{"T4", map[string]string{"stem": "float32"}, quota.BasisProgram, nil, 0},
-		{"T4", map[string]string{"convert": "gpu"}, quota.BasisProgram, nil, 0},
-		{"T4", map[string]string{"trunk": "float16"}, quota.BasisProgram, nil, 0},
-		{"T4", nil, quota.BasisNeighbour, nil, 0}, {"T4", nil, quota.BasisCoefficients, nil, 0},
+		{"Tesla T4", map[string]string{"stem": "bfloat16", "recycles": "1"}, answer.BasisProgram, nil, 1},
+		{"L4", nil, answer.BasisProgram, nil, 0},
+		{"T4", map[string]string{"stem": "float32"}, answer.BasisProgram, nil, 0},
+		{"T4", map[string]string{"convert": "gpu"}, answer.BasisProgram, nil, 0},
+		{"T4", map[string]string{"trunk": "float16"}, answer.BasisProgram, nil, 0},
+		{"T4", nil, answer.BasisNeighbour, nil, 0}, {"T4", nil, answer.BasisCoefficients, nil, 0},
 		{"T4", nil, "", statusError(404), 0}, {"T4", nil, "", statusError(422), 0}, {"T4", nil, "", statusError(500), 0},
 	} {
 		swept := proto.Coefficients{Origin: proto.OriginMeasured, Group: proto.Group{GPU: c.gpu, Workload: proto.Workload{Name: "esmfold", Params: c.params}}}
-		f := Fleet{[]proto.Coefficients{swept, swept}, func(url.Values) (r quota.Recommendation, err error) {
+		f := Fleet{[]proto.Coefficients{swept, swept}, func(url.Values) (r answer.Recommendation, err error) {
 			r.Basis = c.basis
 			return r, c.err
 		}}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -23,9 +23,10 @@ func TestCapAvoidsRetriesAsFarAsTheCardHasRoom(t *testing.T) {
 }
 
 func TestANeedTakesTheLargestCapAndTheMostMemoryOutside(t *testing.T) {
-	moreInside := quota.Recommendation{Needs: quota.Needs{AllocatorCap: 10000 * proto.MiB, Reserve: 10700 * proto.MiB}}
-	moreOutside := quota.Recommendation{Needs: quota.Needs{AllocatorCap: 9000 * proto.MiB, Reserve: 9900 * proto.MiB}}
-	for i, answers := range [][2]quota.Recommendation{{moreInside, moreOutside}, {moreOutside, moreInside}} {
+	moreInside := answer.Recommendation{
+		Needs: answer.Needs{AllocatorCap: 10000 * proto.MiB, Reserve: 10700 * proto.MiB}}
+	moreOutside := answer.Recommendation{Needs: answer.Needs{AllocatorCap: 9000 * proto.MiB, Reserve: 9900 * proto.MiB}}
+	for i, answers := range [][2]answer.Recommendation{{moreInside, moreOutside}, {moreOutside, moreInside}} {
 		var n need
 		n.cover(answers[0])
 		if n.cover(answers[1]); n.cap != 10000*proto.MiB || n.reserve() != 10900*proto.MiB {

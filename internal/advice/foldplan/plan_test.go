@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
@@ -112,9 +112,9 @@ func TestLargerNeedOfAFleetCounts(t *testing.T) {
 	o := optionsFor("RTX 5090", 1)
 	swept := proto.Coefficients{Origin: proto.OriginMeasured, Group: proto.Group{GPU: "NVIDIA GeForce RTX 5090", Workload: proto.Workload{Name: "esmfold"}}}
 	var failure error
-	o.Fleet = Fleet{Swept: []proto.Coefficients{swept}, Quota: func(url.Values) (quota.Recommendation, error) {
-		return quota.Recommendation{
-			Needs:   quota.Needs{Reserve: 21 * proto.GiB, AllocatorCap: 20 * proto.GiB},
+	o.Fleet = Fleet{Swept: []proto.Coefficients{swept}, Quota: func(url.Values) (answer.Recommendation, error) {
+		return answer.Recommendation{
+			Needs:   answer.Needs{Reserve: 21 * proto.GiB, AllocatorCap: 20 * proto.GiB},
 			Reasons: warning.List{warning.New(warning.NotCovered, "gpu-04")}.Reasons(),
 		}, failure
 	}}

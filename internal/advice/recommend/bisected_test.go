@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -27,7 +28,7 @@ func TestABisectedCellIsTrustedOnlyUnderACapThatHasPassed(t *testing.T) {
 	onlyEdge := fleetOf(cell(100, 1, withConf(async), recorded(700), reserves, passedAt(1000), bisected))
 	for name, c := range map[string]struct {
 		fleet quota.Adviser
-		job   quota.Job
+		job   answer.Job
 		// advice is empty for a trusted answer.
 		advice string
 	}{

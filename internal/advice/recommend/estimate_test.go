@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -83,7 +84,7 @@ func TestSizesAroundAMisfitGetNoCap(t *testing.T) {
 func TestAnswersForALargerCardHoldItsLargerContext(t *testing.T) {
 	small := onGPU("NVIDIA GeForce RTX 4060")
 	ofCaps, ofProcesses := fleetOf(cell(100, 1, small, recorded(150), certified(1000))), fleetOf(cell(100, 1, small, ofProcess, recorded(150), certified(1150)))
-	on := func(name string) jobEdit { return func(j *quota.Job) { j.CardName = name } }
+	on := func(name string) jobEdit { return func(j *answer.Job) { j.CardName = name } }
 	for name, q := range map[string]question{
 		"a tested cap":              {fleet: ofCaps, job: job(100, 1, margin(0))},
 		"converted for the process": {fleet: ofCaps, job: job(100, 1, margin(0), process)},

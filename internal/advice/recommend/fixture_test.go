@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
@@ -35,7 +36,7 @@ var (
 type (
 	records    = []*registry.Record
 	recordEdit = func(*registry.Record)
-	jobEdit    = func(*quota.Job)
+	jobEdit    = func(*answer.Job)
 )
 
 // cell returns a record of the workload "toy". Edits of the cell must come before those that add runs.
@@ -241,34 +242,35 @@ func linear(target string, fixed, perToken int, edits ...func(*proto.Coefficient
 	return c
 }
 
-func job(length, batch int, edits ...jobEdit) quota.Job {
-	j := quota.Job{Question: quota.Question{Subject: quota.Subject{Workload: "toy"}, SeqLen: length, Batch: batch, Kind: proto.QuotaAllocator}}
+func job(length, batch int, edits ...jobEdit) answer.Job {
+	j := answer.Job{Question: answer.Question{Subject: answer.Subject{Workload: "toy"}, SeqLen: length, Batch: batch,
+		Kind: proto.QuotaAllocator}}
 	for _, edit := range edits {
 		edit(&j)
 	}
 	return j
 }
 
-func process(j *quota.Job) { j.Kind = proto.QuotaProcess }
-func device(j *quota.Job)  { j.Kind = proto.QuotaDevice }
-func advise(j *quota.Job)  { j.Advise = true }
+func process(j *answer.Job) { j.Kind = proto.QuotaProcess }
+func device(j *answer.Job)  { j.Kind = proto.QuotaDevice }
+func advise(j *answer.Job)  { j.Advise = true }
 
-func driver(names string) jobEdit    { return func(j *quota.Job) { j.Driver = names } }
-func gpu(name string) jobEdit        { return func(j *quota.Job) { j.GPU = name } }
-func torch(version string) jobEdit   { return func(j *quota.Job) { j.Torch = version } }
-func conf(text string) jobEdit       { return func(j *quota.Job) { j.Env = envOf(text) } }
-func chunks(size int) jobEdit        { return func(j *quota.Job) { j.ChunkSize = size } }
-func margin(amount int) jobEdit      { return func(j *quota.Job) { j.Margin = new(bytesOf(amount)) } }
-func memory(amount int) jobEdit      { return func(j *quota.Job) { j.CardMemory = bytesOf(amount) } }
-func origin(o proto.Origin) jobEdit  { return func(j *quota.Job) { j.Origin = o } }
-func workload(name string) jobEdit   { return func(j *quota.Job) { j.Workload = name } }
-func params(pairs ...string) jobEdit { return func(j *quota.Job) { j.Params = mapOf(pairs) } }
+func driver(names string) jobEdit    { return func(j *answer.Job) { j.Driver = names } }
+func gpu(name string) jobEdit        { return func(j *answer.Job) { j.GPU = name } }
+func torch(version string) jobEdit   { return func(j *answer.Job) { j.Torch = version } }
+func conf(text string) jobEdit       { return func(j *answer.Job) { j.Env = envOf(text) } }
+func chunks(size int) jobEdit        { return func(j *answer.Job) { j.ChunkSize = size } }
+func margin(amount int) jobEdit      { return func(j *answer.Job) { j.Margin = new(bytesOf(amount)) } }
+func memory(amount int) jobEdit      { return func(j *answer.Job) { j.CardMemory = bytesOf(amount) } }
+func origin(o proto.Origin) jobEdit  { return func(j *answer.Job) { j.Origin = o } }
+func workload(name string) jobEdit   { return func(j *answer.Job) { j.Workload = name } }
+func params(pairs ...string) jobEdit { return func(j *answer.Job) { j.Params = mapOf(pairs) } }
 
 // question is a job for a fleet. want is the basis, need, cap and reserve of its answer, or the code of its refusal.
 type question struct {
 	name  string
 	fleet quota.Adviser
-	job   quota.Job
+	job   answer.Job
 	want  string
 }
 
@@ -308,8 +310,8 @@ func checkLines(t *testing.T, lines []string) {
 	}
 }
 
-func describeAnswer(r quota.Recommendation, err error) (amounts, details string) {
-	if refusal, ok := errors.AsType[*quota.Refusal](err); ok {
+func describeAnswer(r answer.Recommendation, err error) (amounts, details string) {
+	if refusal, ok := errors.AsType[*answer.Refusal](err); ok {
 		return string(refusal.Code), refusal.Error()
 	}
 	var parts []string

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -54,8 +55,8 @@ func TestQuotasAndFormulasFollowTheGPUs(t *testing.T) {
 		record := cell(100, 1, recorded(700), passedAt(1000), certified(1000))
 		record.Sweeps = []proto.MatrixID{"sweep"}
 		a := withGPUs(fleetOf(record), c.gpus)
-		subject := quota.Subject{Workload: "toy", Driver: quota.AllDrivers}
-		r, err := a.Recommend(quota.Question{Subject: subject, SeqLen: 100, Batch: 1, Kind: proto.QuotaAllocator})
+		subject := answer.Subject{Workload: "toy", Driver: answer.AllDrivers}
+		r, err := a.Recommend(answer.Question{Subject: subject, SeqLen: 100, Batch: 1, Kind: proto.QuotaAllocator})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

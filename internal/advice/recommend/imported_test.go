@@ -89,7 +89,7 @@ func TestQuotaWarnsOfAPoorFit(t *testing.T) {
 func TestLargestLengthStaysBeforeAFall(t *testing.T) {
 	fleet := importTable(t, fallingPeaks)
 	for limit, want := range map[proto.Bytes]proto.Range{47: {800, 1599}, 70: {1700, 1900}, 130: {3200, 3200}} {
-		got, err := fleet.MaxSeqLen(job(0, 1).Question, limit*proto.GiB)
+		got, err := fleet.FindLargest(job(0, 1).Question, limit*proto.GiB)
 		if err != nil || got.Value < want[0] || got.Value > want[1] {
 			t.Errorf("%d GiB: length %d (%v), want %v", limit, got.Value, err, want)
 		}

@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // lengths gives a job every step-th length of a range.
 func lengths(first, last, step int) jobEdit {
-	return func(j *quota.Job) {
+	return func(j *answer.Job) {
 		for length := first; length <= last; length += step {
 			j.Lengths = append(j.Lengths, length)
 		}
@@ -19,7 +19,7 @@ func lengths(first, last, step int) jobEdit {
 }
 
 func times(count int) jobEdit {
-	return func(j *quota.Job) {
+	return func(j *answer.Job) {
 		j.Loop.Counts = map[int]int{}
 		for _, length := range j.Lengths {
 			j.Loop.Counts[length] = count
@@ -27,10 +27,10 @@ func times(count int) jobEdit {
 	}
 }
 
-func keeping(results int) jobEdit  { return func(j *quota.Job) { j.Loop.KeepResults = results } }
-func tokens(most int) jobEdit      { return func(j *quota.Job) { j.Loop.MaxTokens = most } }
-func sorted(o quota.Order) jobEdit { return func(j *quota.Job) { j.Loop.Order = o } }
-func emptying(j *quota.Job)        { j.Loop.EmptyCache = true }
+func keeping(results int) jobEdit   { return func(j *answer.Job) { j.Loop.KeepResults = results } }
+func tokens(most int) jobEdit       { return func(j *answer.Job) { j.Loop.MaxTokens = most } }
+func sorted(o answer.Order) jobEdit { return func(j *answer.Job) { j.Loop.Order = o } }
+func emptying(j *answer.Job)        { j.Loop.EmptyCache = true }
 
 func TestManyInputsInOneProcess(t *testing.T) {
 	a, some := withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), lengths(64, 256, 8)
@@ -39,8 +39,8 @@ func TestManyInputsInOneProcess(t *testing.T) {
 		{"any order", a, job(0, 1, some), ""},
 		{"one length", a, job(0, 1, lengths(256, 256, 1)), ""},
 		{"for the process", a, job(0, 1, some, process), ""},
-		{"longest first", a, job(0, 1, some, sorted(quota.LongestFirst)), ""},
-		{"shortest first", a, job(0, 1, some, sorted(quota.ShortestFirst)), ""},
+		{"longest first", a, job(0, 1, some, sorted(answer.LongestFirst)), ""},
+		{"shortest first", a, job(0, 1, some, sorted(answer.ShortestFirst)), ""},
 		{"no margin", a, job(0, 1, some, margin(0)), ""},
 		{"an emptied cache", a, job(0, 1, some, emptying), ""},
 		{"kept results", a, job(0, 1, some, keeping(5)), ""},
@@ -77,17 +77,19 @@ func TestManyInputsInOneProcess(t *testing.T) {
 	family, _ := readModel("single")
 	for _, q := range questions[:8] {
 		r, _ := q.fleet.Answer(q.job)
-		for _, order := range []quota.Order{quota.ShortestFirst, quota.LongestFirst} {
+		for _, order := range []answer.Order{answer.ShortestFirst, answer.LongestFirst} {
 			var inputs []allocator.SeriesInput
 			for _, length := range q.job.Lengths {
-				if input := (allocator.SeriesInput{SeqLen: length, Batch: 1}); order == quota.ShortestFirst {
+				if input := (allocator.SeriesInput{SeqLen: length, Batch: 1}); order == answer.ShortestFirst {
 					inputs = append(inputs, input)
 				} else {
 					inputs = append([]allocator.SeriesInput{input}, inputs...)
 				}
 			}
 			o := allocator.SeriesOptions{Limit: int64(r.AllocatorCap), Keep: r.Stream.KeepResults, KeepLast: !r.Stream.EmptyCache, EmptyCache: r.Stream.EmptyCache}
-			if run, err := family.Series(1, 0).ReplayInputs(inputs, o); (r.Stream.Order == order || r.Stream.Order == quota.AnyOrder) && (err != nil || run.OOM) {
+			run, err := family.Series(1, 0).ReplayInputs(inputs, o)
+			isCovered := r.Stream.Order == order || r.Stream.Order == answer.AnyOrder
+			if isCovered && (err != nil || run.OOM) {
 				t.Errorf("%s: %s runs out of memory under %s: %v", q.name, order, proto.Bytes(o.Limit), err)
 			}
 		}

@@ -32,7 +32,7 @@ func TestTheLargestLengthEndsBeforeACellOfAnyDriver(t *testing.T) {
 		for _, version := range drivers {
 			withFormulas(a, 1, linear("cap", 400, 2, func(c *proto.Coefficients) { c.Group.Driver = version }))
 		}
-		l, err := a.FindLargest(job(0, 1, driver(quota.AllDrivers)).Question, 2000*mib)
+		l, err := a.FindLargest(job(0, 1, driver(answer.AllDrivers)).Question, 2000*mib)
 		if err != nil || l.Value != 99 {
 			t.Errorf("length 100 does not fit under %s, but the longest is %d (%v)", needy, l.Value, err)
 		}
@@ -58,7 +58,7 @@ func TestTheLargestLengthIsTrustedOnlyIfEachShorterOneIs(t *testing.T) {
 
 func TestTheLargestLengthCoversItsMembersForAnyQuestion(t *testing.T) {
 	a := sweptFleet(cell(100, 1, recorded(760), certified(560)))
-	onOtherCard := func(j *quota.Job) {
+	onOtherCard := func(j *answer.Job) {
 		j.CardName = "NVIDIA H100"
 		j.CardMemory = 80000 * mib
 	}

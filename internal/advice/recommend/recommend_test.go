@@ -8,6 +8,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -159,7 +161,7 @@ func TestFormulasAndUpperBounds(t *testing.T) {
 	}
 	otherTorch := func(c *proto.Coefficients) { c.Group.Torch = "2.15.0" }
 	forProcess := func(c *proto.Coefficients) { c.QuotaKind = proto.QuotaProcess }
-	extrapolate := func(j *quota.Job) { j.Extrapolate = true }
+	extrapolate := func(j *answer.Job) { j.Extrapolate = true }
 	checkAnswers(t, []question{
 		{"a stored cap formula has its margins", stored(linear("cap", 400, 2)), job(128, 1), "coefficients 656 656 1372"},
 		{"a cap formula, for the process", stored(linear("cap", 400, 2, checkedBy(proto.LimitModel{Checked: &proto.Checked{Runs: 12}}))), job(128, 1, process), "coefficients 1372 656 1372"},
@@ -221,7 +223,8 @@ func TestWhichResultsAJobMeans(t *testing.T) {
 		{"one of the variants", variants, job(100, 1, params("size=large")), "boundary 2000 2020 2736"},
 		{"another variant", variants, job(100, 1, params("size=huge")), "not_covered"},
 		{"another chunk size", drivers, job(100, 1, chunks(64)), "not_covered"},
-		{"other variables", drivers, job(100, 1, func(j *quota.Job) { j.Env = map[string]string{"A": "b"} }), "not_covered"},
+		{"other variables",
+			drivers, job(100, 1, func(j *answer.Job) { j.Env = map[string]string{"A": "b"} }), "not_covered"},
 		{"measured comes first", origins, job(100, 1), "boundary 1000 1010 1726"},
 		{"simulated on request", origins, job(100, 1, origin(proto.OriginSimulated)), "boundary 2000 2020 2736"},
 		{"a driver of another origin", origins, job(100, 1, driver("590.1")), "unknown_driver"},
@@ -309,7 +312,8 @@ func TestUsableMemoryOfTheFleetsCard(t *testing.T) {
 		"no total, and an unknown model":    {fleetOf(cell(100, 1, onGPU("X"), certified(1000))), 0, 0},
 		"no total, but the user has an own": {fleetOf(cell(100, 1, onGPU("X"), certified(1000))), 900, 900},
 	} {
-		if got, err := c.fleet.UsableMemory(job(1, 1, memory(c.given)).Question); got != bytesOf(c.want) || (err != nil) != (c.want == 0) {
+		got, err := new(recommend.Index).Open(c.fleet.View).UsableMemory(job(1, 1, memory(c.given)).Question)
+		if got != bytesOf(c.want) || (err != nil) != (c.want == 0) {
 			t.Errorf("%s: %s, want %d MiB: %v", name, got, c.want, err)
 		}
 	}
@@ -343,12 +347,13 @@ func TestCompareGivesDifferencesAndTerms(t *testing.T) {
 	a = withFormulas(withFormulas(a, 1, linear("reserved", 400, 2)), 2, linear("reserved", 400, 3, second))
 	older, newer := job(100, 1, driver("580.1")).Question, job(100, 1, driver("590.1")).Question
 	got, err := a.Compare(older, newer)
-	want := []quota.TermPair{{Target: "reserved", Name: "weights", A: 400 * mib, B: 400 * mib}, {Target: "reserved", Name: "BL", A: 200 * mib, B: 300 * mib, Apart: true}}
+	want := []answer.TermPair{{Target: "reserved", Name: "weights", A: 400 * mib, B: 400 * mib},
+		{Target: "reserved", Name: "BL", A: 200 * mib, B: 300 * mib, Apart: true}}
 	if err != nil || got.Difference != 202*mib || got.Survive != 200*mib || got.Outside != 40*mib || !slices.Equal(got.Terms, want) {
 		t.Errorf("differences %s, %s and %s with terms %v: %v", got.Difference, got.Survive, got.Outside, got.Terms, err)
 	}
 	unrecorded := job(100, 1, driver("600.1")).Question
-	for _, pair := range [][2]quota.Question{{older, unrecorded}, {unrecorded, older}} {
+	for _, pair := range [][2]answer.Question{{older, unrecorded}, {unrecorded, older}} {
 		if got, err := a.Compare(pair[0], pair[1]); err != nil || got.Outside != 0 || len(got.Terms) != 0 {
 			t.Errorf("without a recording, the difference outside is %s, with terms %v: %v", got.Outside, got.Terms, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -14,7 +15,7 @@ import (
 type search struct {
 	name  string
 	fleet quota.Adviser
-	job   quota.Job
+	job   answer.Job
 	limit int
 	want  string
 }
@@ -25,7 +26,7 @@ func checkSearches(t *testing.T, searches []search) {
 	for _, s := range searches {
 		l, err := s.fleet.FindLargest(s.job.Question, bytesOf(s.limit))
 		got, details := fmt.Sprint(l.Value, " ", l.LimitedBy), fmt.Sprintf("takes %d of %d, %d tried", l.At.Quota/mib, l.Quota/mib, l.Asked)
-		if refusal, ok := errors.AsType[*quota.Refusal](err); ok {
+		if refusal, ok := errors.AsType[*answer.Refusal](err); ok {
 			got, details = string(refusal.Code), refusal.Error()
 		}
 		if l.Next != nil {
@@ -106,7 +107,8 @@ func TestASearchEndsAtTheLongestInputThatMayBeAsked(t *testing.T) {
 func TestASearchEndsAtALengthThatOnlyAFormulaCovers(t *testing.T) {
 	group := cell(256, 1, inChunks(2), recorded(700)).Group()
 	a := withFormulas(chunkedFleet(), 1, linear("cap", 2000, 2, func(c *proto.Coefficients) { c.Group = group }))
-	if r, err := a.Answer(job(127, 1, chunks(2))); err != nil || r.Basis != quota.BasisCoefficients && r.Basis != quota.BasisNeighbour {
+	r, err := a.Answer(job(127, 1, chunks(2)))
+	if err != nil || (r.Basis != answer.BasisCoefficients && r.Basis != answer.BasisNeighbour) {
 		t.Fatalf("an odd length has the basis %q: %v", r.Basis, err)
 	}
 	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 548*mib); err != nil || l.Value != 32 {

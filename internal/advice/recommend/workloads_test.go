@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
@@ -31,7 +32,7 @@ func builtIn(t *testing.T) quota.Adviser {
 }
 
 // fold returns an ESMFold job with one pass, on torch 2.11.
-func fold(length, batch int, edits ...jobEdit) quota.Job {
+func fold(length, batch int, edits ...jobEdit) answer.Job {
 	return job(length, batch, append([]jobEdit{workload(workloads.ESMFold), params("recycles=0"), torch("2.11")}, edits...)...)
 }
 
@@ -55,7 +56,8 @@ func TestBuiltInAnswers(t *testing.T) {
 		{"far too large", a, fold(1e6, 1e5), "outside_domain"},
 		{"settings that fill any cap", a, fold(100, 1, conf(expands+",max_split_size_mb:64")), ""},
 		{"settings that cannot be replayed", a, fold(100, 1, conf("backend:cudaMallocAsync")), "not_covered"},
-		{"other variables", a, fold(100, 1, func(j *quota.Job) { j.Env = map[string]string{"A": "b"} }), "not_covered"},
+		{"other variables",
+			a, fold(100, 1, func(j *answer.Job) { j.Env = map[string]string{"A": "b"} }), "not_covered"},
 		{"simulated", a, fold(100, 1, origin(proto.OriginSimulated)), "not_covered"},
 		{"another workload", a, job(100, 1), "not_covered"},
 		{"ESMFold2", a, fold(50, 1, workload(workloads.ESMFold2)), ""},
@@ -125,7 +127,7 @@ func TestOtherLoadingsThatAFleetHasMeasured(t *testing.T) {
 		return cell(100, 1, ofWorkload(workloads.ESMFold, p...), recorded(700), certified(need))
 	}
 	a := fleetOf(loaded(1000, "stem=bfloat16"), loaded(3000, "stem=float32"), loaded(2000, "stem=bfloat16", "convert=gpu"))
-	ask := func(length int, edits ...jobEdit) quota.Job {
+	ask := func(length int, edits ...jobEdit) answer.Job {
 		return job(length, 1, append(edits, workload(workloads.ESMFold), advise)...)
 	}
 	checkAnswers(t, []question{
@@ -147,7 +149,8 @@ func TestOtherLoadingsAreEstimatedOnlyFromAKnownReserve(t *testing.T) {
 }
 
 func TestOtherLoadingsOfALoopAreEstimatedFromItsLongestInput(t *testing.T) {
-	a, loop := builtIn(t), func(edits ...jobEdit) quota.Job {
+	a := builtIn(t)
+	loop := func(edits ...jobEdit) answer.Job {
 		return fold(0, 1, append(edits, lengths(20, 20, 1), times(1), emptying, advise, conf(expands))...)
 	}
 	checkAnswers(t, []question{{"16 bits", a, loop(memory(12000)), ""}, {"too large for the card", a, loop(memory(8000)), ""}})
@@ -157,7 +160,10 @@ func TestAFleetOfH200sGetsTheBuiltInMarginsForOtherCards(t *testing.T) {
 	measuredOn := func(name string, outside int) quota.Adviser {
 		return fleetOf(cell(100, 1, ofWorkload(workloads.ESMFold), onGPU(name), recorded(outside), certified(9000)))
 	}
-	onT4 := job(100, 1, workload(workloads.ESMFold), func(j *quota.Job) { j.CardName, j.CardMemory = "T4", 14908*mib })
+	onT4 := job(100, 1, workload(workloads.ESMFold), func(j *answer.Job) {
+		j.CardName = "T4"
+		j.CardMemory = 14908 * mib
+	})
 	checkAnswers(t, []question{
 		{"a T4 has a smaller context", measuredOn(workloads.GPU, 700), onT4, ""},
 		{"but never less than none", measuredOn(workloads.GPU, 100), onT4, ""},

@@ -13,7 +13,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -56,15 +56,15 @@ func (a *app) getDocument(ctx context.Context, client *api.Client, read *reading
 
 func (a *app) getScreen(ctx context.Context, client *api.Client, read *reading, explain bool) error {
 	read.compact = false // the screen needs the fit, which is in the field model
-	answer, err := client.Coefficients(ctx, cli.WithEstimates(read.query()))
+	list, err := client.Coefficients(ctx, cli.WithEstimates(read.query()))
 	if err != nil {
 		return a.explainRefusal(err, read)
 	}
-	a.writeFormulas(answer, listRuns(ctx, client, answer.Coefficients), explain)
-	if *read.filter["driver"] == quota.AllDrivers && len(answer.Coefficients) > 0 {
+	a.writeFormulas(list, listRuns(ctx, client, list.Coefficients), explain)
+	if *read.filter["driver"] == answer.AllDrivers && len(list.Coefficients) > 0 {
 		fmt.Fprintln(a.Out, "\nThe formulas for all drivers have revision numbers of their own, above 1000000.")
 	}
-	return cmp.Or(read.checkStrictly(answer), a.judgeScreen(answer, read))
+	return cmp.Or(read.checkStrictly(list), a.judgeScreen(list, read))
 }
 
 // listRuns returns the cells that some formulas rest on, among others. If the fleet does not give them in time, the

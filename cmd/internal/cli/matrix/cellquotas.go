@@ -13,7 +13,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
@@ -74,8 +74,8 @@ func askQuotas(ctx context.Context, client *api.Client, cells []proto.CellReport
 }
 
 func isAboutOneCell(err error) bool {
-	return errors.Is(err, errOtherVariant) || cli.HasCode(err, quota.NotCovered, quota.OutsideDomain,
-		quota.UnknownDriver, quota.NothingFits, quota.Ambiguous, quota.BadQuestion)
+	return errors.Is(err, errOtherVariant) || cli.HasCode(err, answer.NotCovered, answer.OutsideDomain,
+		answer.UnknownDriver, answer.NothingFits, answer.Ambiguous, answer.BadQuestion)
 }
 
 // askQuota asks for one cell. A question cannot rule out the parameters that it does not name, so it is repeated

@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 const (
@@ -34,11 +34,12 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 		open = a.BuiltInClient
 	}
 	client, errOpen := open()
-	lengths, errLengths := quota.ParseLengths(fmt.Sprintf("1..%d", largest.At.SeqLen))
+	lengths, errLengths := answer.ParseLengths(fmt.Sprintf("1..%d", largest.At.SeqLen))
 	if errOpen != nil || errLengths != nil {
 		return loopAdvice{}
 	}
-	inputs, values := quotaflags.Inputs{Lengths: lengths, Loop: quota.Loop{EmptyCache: true}}, q.Values()
+	inputs := quotaflags.Inputs{Lengths: lengths, Loop: answer.Loop{EmptyCache: true}}
+	values := q.Values()
 	values.Set("skip_no_retry", "true")
 	_, stop := cli.ShowProgress(a.Err, "replaying a loop over batches")
 	defer stop()

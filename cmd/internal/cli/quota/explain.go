@@ -9,7 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -66,7 +66,7 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 	writeRulesOfThumb(w, r.Article)
 }
 
-func writeRulesOfThumb(w io.Writer, rules []quota.Rule) {
+func writeRulesOfThumb(w io.Writer, rules []answer.Rule) {
 	if len(rules) == 0 {
 		return
 	}
@@ -81,7 +81,7 @@ func writeRulesOfThumb(w io.Writer, rules []quota.Rule) {
 	}
 }
 
-func evidenceText(e quota.Evidence) string {
+func evidenceText(e answer.Evidence) string {
 	what := cmp.Or(map[string]string{"program": "memory model", "coefficients": "formula"}[e.What], e.What)
 	text := what + cli.Prefixed(" ", e.Cell) + cli.Prefixed(", ", string(e.State))
 	if e.Bytes > 0 {
@@ -94,7 +94,7 @@ func evidenceText(e quota.Evidence) string {
 }
 
 // referenceText is where a piece of evidence is found, and how old it is.
-func referenceText(e quota.Evidence) string {
+func referenceText(e answer.Evidence) string {
 	var parts []string
 	if len(e.Trace) >= 12 {
 		parts = append(parts, "trace "+string(e.Trace[:12]))
@@ -111,7 +111,7 @@ func referenceText(e quota.Evidence) string {
 	return strings.Join(parts, ", ")
 }
 
-func translationText(x quota.Translation) string {
+func translationText(x answer.Translation) string {
 	if x.Outside == 0 {
 		return fmt.Sprintf("%s and %s quotas both count the whole process", x.From, x.To)
 	}
@@ -122,13 +122,13 @@ func translationText(x quota.Translation) string {
 	return text + fmt.Sprintf(", measured in %d recordings", x.Recordings)
 }
 
-func againstText(rule quota.Rule) string {
+func againstText(rule answer.Rule) string {
 	switch {
-	case rule.Verdict == quota.Fails:
+	case rule.Verdict == answer.Fails:
 		return gib(-rule.Waste) + " short: runs out of memory"
 	case rule.Waste < 0:
 		return gib(-rule.Waste) + " short: may run out of memory"
-	case rule.Verdict != quota.Passes:
+	case rule.Verdict != answer.Passes:
 		return "at most " + gib(rule.Waste) + " wasted, but not sure to fit"
 	}
 	return gib(rule.Waste) + " wasted"

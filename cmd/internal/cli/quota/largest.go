@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -72,7 +72,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		}
 		return ""
 	}
-	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == string(quota.NothingFits) {
+	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == string(answer.NothingFits) {
 		card, _ := cards.Resolve(q.GPU, q.CardMemory) // the question was accepted
 		if variants := card.CompareVariants(answerOn); variants != "" {
 			p.AddWayOut(api.WayOut{Advice: variants})
@@ -109,7 +109,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		next := fmt.Sprintf("length %d at batch %d", r.Next.SeqLen, r.Next.Batch)
 		s.writeRow("too large", next+" needs "+cli.MiB(r.Next.Quota))
 	}
-	s.writeRemedies("for more", quota.Alternative.Describe)
+	s.writeRemedies("for more", answer.Alternative.Describe)
 	if ofBatch && !r.At.IsCommand() { // a command has its own loop
 		s.loop = a.describeBatchLoop(ctx, q, r)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
@@ -59,7 +59,7 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 		values.Set("seq_len", lengths)
 		return client.Quota(ctx, values)
 	}
-	driver := cmp.Or(f.question.Driver, quota.AllDrivers)
+	driver := cmp.Or(f.question.Driver, answer.AllDrivers)
 	r, err := once(driver)
 	for tries := 0; api.IsBusy(err) && tries < 15; tries++ { // each has waited some seconds there
 		r, err = once(driver)

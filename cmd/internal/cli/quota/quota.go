@@ -12,7 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
@@ -139,8 +139,8 @@ func (q *request) askFor(form *formFlags) quotaflags.Call[api.Recommendation] {
 	return func(c *api.Client, ctx context.Context, values url.Values) (api.Recommendation, error) {
 		values = maps.Clone(values)
 		r, err := q.inputs.Ask(c, ctx, values)
-		if isLines && q.Driver == "" && cli.HasCode(err, quota.Ambiguous) {
-			q.Driver = quota.AllDrivers // the job may start on any node
+		if isLines && q.Driver == "" && cli.HasCode(err, answer.Ambiguous) {
+			q.Driver = answer.AllDrivers // the job may start on any node
 			values.Set("driver", q.Driver)
 			r, err = q.inputs.Ask(c, ctx, values)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
@@ -65,7 +65,7 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	s.writeField("each", jobspec.DescribeJob(r.At))
 	s.writeTrust()
 	s.writeAmounts()
-	s.writeRemedies("to save", func(remedy quota.Alternative) string {
+	s.writeRemedies("to save", func(remedy answer.Alternative) string {
 		if more := int((r.Card - r.Taken) / max(1, remedy.Reserve)); remedy.Reserve > 0 && more > r.Replicas {
 			return fmt.Sprintf("%d replicas of %s", more, remedy.Describe())
 		}

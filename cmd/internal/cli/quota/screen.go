@@ -10,7 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
@@ -56,7 +56,7 @@ func (s *screen) writeRecommendation() error {
 	case !s.r.OverCard():
 		s.hidesSavings = len(s.r.Advice.Remedies) > 0
 	case s.tooLong == "" || s.r.Advice.HasFittingRemedy():
-		s.writeRemedies("remedy", quota.Alternative.Describe)
+		s.writeRemedies("remedy", answer.Alternative.Describe)
 	}
 	return s.finish()
 }
@@ -81,7 +81,7 @@ func (s *screen) writeTrust(more ...string) {
 // listOwnWarnings returns what is doubtful about the flags, of which the fleet knows nothing. Some may be empty.
 func (s *screen) listOwnWarnings() []string {
 	warnings := []string{cmp.Or(s.variants, s.q.WarnOfMemory(s.r))}
-	isTested := s.r.Basis == quota.BasisBoundary && !s.r.IsBuiltIn()
+	isTested := s.r.Basis == answer.BasisBoundary && !s.r.IsBuiltIn()
 	if allocator.IsNewerTorch(s.q.Torch) && !isTested {
 		warnings = append(warnings, fmt.Sprintf("not tested on torch %s, which is newer than the releases that this "+
 			"build knows: test the cap with fleetctl measure --certify", s.q.Torch))
@@ -128,9 +128,9 @@ func (s *screen) writeBoundary() {
 	if limitsProcess && r.Outside > 0 {
 		amount = cli.MiB(max(0, r.Boundary-r.Outside).RoundDown(r.Step))
 	}
-	isModelTooHigh := r.UpperBound && r.Basis == quota.BasisProgram && !r.IsBuiltIn()
+	isModelTooHigh := r.UpperBound && r.Basis == answer.BasisProgram && !r.IsBuiltIn()
 	switch {
-	case r.Basis == quota.BasisCoefficients || r.Basis == quota.BasisNeighbour:
+	case r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour:
 		s.writeAmount("estimate", amount, "This may be far from the boundary.")
 	case isModelTooHigh || (r.UpperBound && r.HasReason(warning.AtMost)):
 		s.writeAmount("at most", amount, "The boundary is this much or less.")
@@ -148,7 +148,7 @@ func describeFit(r api.Recommendation) string {
 	if r.QuotaKind == proto.QuotaAllocator {
 		need += r.Outside
 	}
-	isMeasuredHere := r.Basis == quota.BasisBoundary && !r.IsBorrowed()
+	isMeasuredHere := r.Basis == answer.BasisBoundary && !r.IsBorrowed()
 	switch card, _ := cards.Lookup(r.CardName); {
 	case r.OverCard() && card.Usable == r.CardTotal && card.MayHold(r.Total()):
 		return "not known: it needs more than the cautious estimate for " + r.DescribeCard()
@@ -174,10 +174,10 @@ func describeYes(r api.Recommendation) string {
 }
 
 // describeSaving makes clear that a remedy's amount is the new reserve, not what it saves.
-func describeSaving(remedy quota.Alternative) string { return "reserve only " + remedy.Describe() }
+func describeSaving(remedy answer.Alternative) string { return "reserve only " + remedy.Describe() }
 
 // writeRemedies writes a row for each remedy. Flags and code are never wrapped.
-func (s *screen) writeRemedies(label string, describe func(quota.Alternative) string) {
+func (s *screen) writeRemedies(label string, describe func(answer.Alternative) string) {
 	for _, remedy := range s.r.Advice.Remedies {
 		line, flags := describe(remedy), "("+remedy.Flags+")"
 		if remedy.Python != "" {
@@ -204,7 +204,8 @@ func (s *screen) writeAssumptions() {
 		inputs = fmt.Sprintf("one batch per process (for many: quota recommend --lengths FILE --batch %d)", r.Batch)
 	}
 	if r.Stream != nil {
-		if inputs = r.Stream.Assumption(); r.Stream.LoopStyle == (quota.LoopStyle{}) && r.Workload == "esmfold" {
+		inputs = r.Stream.Assumption()
+		if r.Stream.LoopStyle == (answer.LoopStyle{}) && r.Workload == "esmfold" {
 			inputs += "; for esm-fold's batches add --max-tokens-per-batch 1024"
 		}
 	}
@@ -229,8 +230,8 @@ func (s *screen) writeAssumptions() {
 // writeOtherLoadings says what the job needs if it loads its model in another way. Without --explain, it only says that
 // this can be more.
 func (s *screen) writeOtherLoadings() {
-	others := lists.Keep(s.r.Advice.OtherLoadings, func(other quota.Alternative) bool {
-		isSame := func(remedy quota.Alternative) bool { return remedy.Flags == other.Flags }
+	others := lists.Keep(s.r.Advice.OtherLoadings, func(other answer.Alternative) bool {
+		isSame := func(remedy answer.Alternative) bool { return remedy.Flags == other.Flags }
 		return !slices.ContainsFunc(s.r.Advice.Remedies, isSame)
 	})
 	if s.q.explain {
@@ -240,7 +241,7 @@ func (s *screen) writeOtherLoadings() {
 		}
 		return
 	}
-	mayNeedMore := func(other quota.Alternative) bool {
+	mayNeedMore := func(other answer.Alternative) bool {
 		isAboutAnotherSize := other.Value > 0 || other.Reserve == 0
 		return isAboutAnotherSize || other.Reserve > s.r.Reserve
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -289,7 +289,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 }
 
 // lacksResults reports whether the fleet has nothing to answer from, be it after a retraction or for a mistyped name.
-func lacksResults(err error) bool { return cli.HasCode(err, quota.NotCovered, quota.UnknownDriver) }
+func lacksResults(err error) bool { return cli.HasCode(err, answer.NotCovered, answer.UnknownDriver) }
 
 // refuseUnknownJob returns an error unless the old table is for the same job, whose results must then be gone.
 func (f slurmTable) refuseUnknownJob(table *jobspec.SlurmTable) error {
@@ -306,7 +306,8 @@ func (f slurmTable) refuseUnknownJob(table *jobspec.SlurmTable) error {
 
 // isRefusalOfRow reports whether an error belongs in the table, as the reason why a row has no quota.
 func isRefusalOfRow(err error) bool {
-	return lacksResults(err) || api.IsNotForProduction(err) || cli.HasCode(err, quota.OutsideDomain, quota.NothingFits)
+	return lacksResults(err) || api.IsNotForProduction(err) ||
+		cli.HasCode(err, answer.OutsideDomain, answer.NothingFits)
 }
 
 func (f slurmTable) explainNoQuota(table *jobspec.SlurmTable) error {
@@ -328,7 +329,7 @@ func (f slurmTable) describeRefusals(table *jobspec.SlurmTable, answered int) st
 func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
 	for i, lengths := range ranges {
 		r, err := f.ask(ctx, client, lengths)
-		if isRefusalOfRow(err) || cli.HasCode(err, quota.BadQuestion) || api.TookTooLong(err) {
+		if isRefusalOfRow(err) || cli.HasCode(err, answer.BadQuestion) || api.TookTooLong(err) {
 			table.AddRefusal(ranges[len(ranges)-1], err)
 			return i, nil
 		}

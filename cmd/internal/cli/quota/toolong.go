@@ -9,7 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -80,10 +80,10 @@ func (a *app) explainRefusal(ctx context.Context, q *request, err error) error {
 	if all := cards.All(); q.GPU == "" && q.CardMemory == "" {
 		memory = all[len(all)-1].Usable
 	}
-	if cli.HasCode(err, quota.NothingFits) { // its message has a remedy
+	if cli.HasCode(err, answer.NothingFits) { // its message has a remedy
 		return q.addTooLong(quotaflags.Explain(a.App, err), a.describeTooLong(ctx, q, memory, false))
 	}
-	if cli.HasCode(err, quota.OutsideDomain) {
+	if cli.HasCode(err, answer.OutsideDomain) {
 		if tooLong := a.describeTooLong(ctx, q, memory, true); tooLong != "" {
 			return exitcode.Usagef("%s", strings.TrimSpace("too long: "+tooLong+"\n"+q.suggestPlan()))
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -130,7 +130,7 @@ func (f webhookFlags) answer(
 			return jobspec.Spec{}, explainChoice(models, err)
 		}
 		answers = append(answers, r)
-		if !pod.NamesTorch && quota.BeforeTorch210(r.Torch) { // whatever --torch says of pods in general
+		if !pod.NamesTorch && answer.BeforeTorch210(r.Torch) { // whatever --torch says of pods in general
 			f.options.Torch = r.Torch
 		}
 		notes = append(notes, r.ReportNotes("the annotation "+webhook.MarginAnnotation)...)

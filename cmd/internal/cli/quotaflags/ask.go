@@ -13,7 +13,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
@@ -61,7 +60,7 @@ func Ask[T any](ctx context.Context, a *cli.App, reader Reader, q url.Values, ca
 		return found, err
 	}
 	p, isRefused := errors.AsType[*api.Problem](err)
-	if !isRefused || !cli.HasCode(p, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) {
+	if !isRefused || !cli.HasCode(p, answer.NotCovered, answer.OutsideDomain, answer.UnknownDriver) {
 		return found, err
 	}
 	other, hasOther := askBuiltIn(ctx, a, q, call)
@@ -125,8 +124,10 @@ func describeFallback(workload string, jobs []string) string {
 // this machine's card, of which the fleet knows nothing.
 func asksForFleetDrivers(q url.Values, refusal *api.Problem) bool {
 	driver := q.Get("driver")
-	return driver == quota.AllDrivers || strings.Contains(driver, ",") ||
-		driver != "" && (q.Get("gpu") == "" || refusal.Code != string(quota.NotCovered))
+	if driver == answer.AllDrivers || strings.Contains(driver, ",") {
+		return true
+	}
+	return driver != "" && (q.Get("gpu") == "" || refusal.Code != string(answer.NotCovered))
 }
 
 // UseLocalCard names this machine's first visible GPU and its driver, unless the question

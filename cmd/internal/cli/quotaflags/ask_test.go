@@ -6,22 +6,22 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 func TestBuiltInDataDoesNotAnswerForFleetDrivers(t *testing.T) {
 	for _, c := range []struct {
 		gpu, driver string
-		code        quota.Code
+		code        answer.Code
 		want        bool
 	}{
-		{"", "", quota.OutsideDomain, false},
-		{"T4", "590.1", quota.NotCovered, false},
-		{"H200", "590.1", quota.OutsideDomain, true},
-		{"H200", "590.1", quota.UnknownDriver, true},
-		{"", "590.1", quota.NotCovered, true},
-		{"H200", "all", quota.NotCovered, true},
-		{"H200", "580.1,590.1", quota.NotCovered, true},
+		{"", "", answer.OutsideDomain, false},
+		{"T4", "590.1", answer.NotCovered, false},
+		{"H200", "590.1", answer.OutsideDomain, true},
+		{"H200", "590.1", answer.UnknownDriver, true},
+		{"", "590.1", answer.NotCovered, true},
+		{"H200", "all", answer.NotCovered, true},
+		{"H200", "580.1,590.1", answer.NotCovered, true},
 	} {
 		if asksForFleetDrivers(url.Values{"gpu": {c.gpu}, "driver": {c.driver}}, &api.Problem{Code: string(c.code)}) != c.want {
 			t.Errorf("%+v", c)

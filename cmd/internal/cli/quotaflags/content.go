@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit/lengthfile"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 // mostNamed is how many inputs a message names.
@@ -25,7 +25,7 @@ type Content struct {
 }
 
 // scan reads a file, and says on notes how it was understood.
-func (c *Content) scan(in io.Reader, notes io.Writer) (quota.Lengths, error) {
+func (c *Content) scan(in io.Reader, notes io.Writer) (answer.Lengths, error) {
 	c.Counts = map[int]int{}
 	file, err := lengthfile.Each(in, func(r lengthfile.Record) error {
 		c.Total++
@@ -42,7 +42,7 @@ func (c *Content) scan(in io.Reader, notes io.Writer) (quota.Lengths, error) {
 	if file.Taken != "" {
 		cli.WriteNote(notes, "", "taken: "+file.Taken)
 	}
-	return quota.LengthsOf(slices.Collect(maps.Keys(c.Counts)))
+	return answer.LengthsOf(slices.Collect(maps.Keys(c.Counts)))
 }
 
 // CountLonger returns how many inputs are longer than a length.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
@@ -28,8 +28,8 @@ type Inputs struct {
 	File    string
 	Content Content
 	// Lengths is nil for one input.
-	Lengths quota.Lengths
-	Loop    quota.Loop
+	Lengths answer.Lengths
+	Loop    answer.Loop
 }
 
 // Add adds the flags.
@@ -60,7 +60,8 @@ func (in *Inputs) Read(a *cli.App, q *Question) (err error) {
 	case single:
 		q.SeqLen = one
 		return nil
-	case !slices.Contains([]quota.Order{"", quota.AnyOrder, quota.LongestFirst, quota.ShortestFirst}, in.Loop.Order):
+	case !slices.Contains([]answer.Order{"", answer.AnyOrder, answer.LongestFirst, answer.ShortestFirst},
+		in.Loop.Order):
 		return exitcode.Usagef("--order is %q, and must be any, shortest-first or longest-first", in.Loop.Order)
 	case q.Extrapolate:
 		return exitcode.Usagef("--extrapolate works for a single length only")
@@ -69,7 +70,7 @@ func (in *Inputs) Read(a *cli.App, q *Question) (err error) {
 	case in.File != "":
 		err = in.readFile(a)
 	default:
-		if in.Lengths, in.Loop.Counts, err = quota.ParseCounts(in.text); err != nil {
+		if in.Lengths, in.Loop.Counts, err = answer.ParseCounts(in.text); err != nil {
 			hint := ""
 			if strings.Trim(in.text, "0123456789.,- ") != "" {
 				hint = "; a file goes with --lengths"
@@ -90,8 +91,10 @@ func (in *Inputs) readKeep() (err error) {
 	switch {
 	case in.keep == "all" && in.File == "":
 		return exitcode.Usagef("--keep-results all needs the number of inputs: give --lengths FILE, or a number")
-	case in.keep == "all" && in.Content.Total-1 > quota.MaxKeptResults:
-		return exitcode.Usagef("--keep-results all covers up to %d inputs, and the file has %d: move each result off the GPU with .cpu(), and leave the flag out", quota.MaxKeptResults+1, in.Content.Total)
+	case in.keep == "all" && in.Content.Total-1 > answer.MaxKeptResults:
+		return exitcode.Usagef("--keep-results all covers up to %d inputs, and the file has %d: "+
+			"move each result off the GPU with .cpu(), and leave the flag out",
+			answer.MaxKeptResults+1, in.Content.Total)
 	case in.keep == "all":
 		in.Loop.KeepResults = in.Content.Total - 1
 	case in.keep != "":

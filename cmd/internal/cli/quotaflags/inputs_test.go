@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 func TestScanLengths(t *testing.T) {
@@ -42,9 +42,9 @@ func FuzzLengths(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		lengths, err := new(Content).scan(strings.NewReader(text), io.Discard)
 		if err != nil {
-			lengths, _ = quota.ParseLengths(text)
+			lengths, _ = answer.ParseLengths(text)
 		}
-		if again, _ := quota.ParseLengths(lengths.String()); !slices.Equal(again, lengths) {
+		if again, _ := answer.ParseLengths(lengths.String()); !slices.Equal(again, lengths) {
 			t.Errorf("%v became %v", lengths, again)
 		}
 	})

@@ -10,8 +10,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/padding"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -27,10 +27,10 @@ type ForecastDocument struct {
 	Process   *Forecast `json:"process"`
 	InDomain  bool      `json:"in_domain"`
 	// Cap and Reserve are given only inside the domain of their formulas.
-	Cap       proto.Bytes    `json:"allocator_cap_bytes,omitempty"`
-	Reserve   proto.Bytes    `json:"reserve_bytes,omitempty"`
-	Margins   []proto.Margin `json:"margins,omitempty"`
-	Checked   *proto.Checked `json:"checked,omitempty"`
+	Cap     proto.Bytes    `json:"allocator_cap_bytes,omitempty"`
+	Reserve proto.Bytes    `json:"reserve_bytes,omitempty"`
+	Margins []proto.Margin `json:"margins,omitempty"`
+	Checked *proto.Checked `json:"checked,omitempty"`
 }
 
 // Forecast is a peak in bytes and the interval in which a new run lies.
@@ -112,7 +112,7 @@ otherwise a warning gives the amount.`,
 func (a *app) warnOfFits(group []proto.Coefficients, f predictFlags) {
 	var warnings []string
 	for _, c := range group {
-		if m, err := quota.ModelOf(c); err == nil && !c.IsLimit() {
+		if m, err := facts.CurveOf(c); err == nil && !c.IsLimit() {
 			warnings = lists.AddNew(warnings, m.Warning(f.seqLen, f.batch))
 		}
 	}
@@ -153,7 +153,7 @@ func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, erro
 			d.addLimit(c, f.seqLen, f.batch)
 			continue
 		}
-		m, err := quota.ModelOf(c)
+		m, err := facts.CurveOf(c)
 		if err != nil {
 			return d, fmt.Errorf("the %s coefficients %w", c.Target, err)
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/padding"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -17,7 +17,7 @@ func growsInSteps(group []proto.Coefficients) bool {
 	for _, target := range []fit.Target{fit.Allocated, fit.Reserved, fit.Process} {
 		i := slices.IndexFunc(group, func(c proto.Coefficients) bool { return c.Target == string(target) })
 		if i >= 0 {
-			m, err := quota.ModelOf(group[i])
+			m, err := facts.CurveOf(group[i])
 			return err == nil && padding.IsLikely(m) // predict reports the error
 		}
 	}

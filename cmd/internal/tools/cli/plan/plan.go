@@ -14,7 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -133,6 +133,6 @@ func (o *options) findFleet(ctx context.Context) (foldplan.Fleet, error) {
 	}
 	client.AllowUntrusted() // a plan is an estimate itself
 	swept, _, err := client.AllCoefficients(ctx, url.Values{"workload": {"esmfold"}})
-	askQuota := func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }
+	askQuota := func(q url.Values) (answer.Recommendation, error) { return client.Quota(ctx, q) }
 	return foldplan.Fleet{Swept: swept, Quota: askQuota}, err
 }
