@@ -281,8 +281,8 @@ func TestBackward(t *testing.T) {
 	}
 	_, err := a.FindLargest(question(0, 1), 4*proto.GiB)
 	wantRefusal(t, err, answer.NothingFits, "no seq_len fits 4096 MiB: even length ")
-	_, err = a.FindLargest(question(0, 1), 0)
-	wantRefusal(t, err, answer.BadQuestion, "the quota is 0 bytes, and must be more than 0")
+	_, err = a.FindLargest(question(0, 1), -1)
+	wantRefusal(t, err, answer.BadQuestion, "the quota is -1 bytes, and must be more than 0")
 	_, err = a.FindLargest(question(0, -1), proto.GiB)
 	wantRefusal(t, err, answer.BadQuestion, "batch is -1")
 	_, err = a.FindLargest(question(0, 9), 30*proto.GiB)
