@@ -60,12 +60,25 @@ func testPagesOnAPhone(b *browser, f *largeFleet) {
 	b.do(chromedp.EmulateViewport(390, 800))
 	pages := pagesOf(f)
 	pages["long-formula"] = f.followOption("/coefficients", "group", "long ·")
+	pages["long-rollout"] = f.rollOutWithAVariable()
 	for name, path := range pages {
 		b.fits("phone-"+name, f.server.URL+path)
 		if broken := b.text(brokenNumbers); broken != "" {
 			b.Errorf("%s breaks the numbers %s", name, broken)
 		}
 	}
+}
+
+// rollOutWithAVariable returns the address of a rollout whose cell has a long name.
+func (f *largeFleet) rollOutWithAVariable() string {
+	for i, on := range []stack{oldL40S, upgraded(oldL40S, "590.1", 100)} {
+		cells := cellsOn(on, "variable", 128)
+		cells[0].Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"}
+		f.submit(registry.AddSweep{ID: proto.MatrixID(fmt.Sprint("variable-", i)), Cells: cells}, on)
+	}
+	const path = "/compare?before=variable-0&after=variable-1"
+	f.shows(path, "raise 3034 to 3134")
+	return path
 }
 
 // commitLongFormula stores a cap with many terms, for the workload "long".

@@ -31,7 +31,7 @@ func writeCSV(w http.ResponseWriter, words []string, rows [][]string) {
 	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="oomfleet-%.200s.csv"`, name))
 	out := csv.NewWriter(w)
 	for _, row := range rows {
-		_ = out.Write(lists.Map(row, keepAsText)) //nolint:errcheck // the reader has gone
+		_ = out.Write(lists.Map(row, keepAsText)) // the reader has gone
 	}
 	out.Flush()
 }

@@ -258,6 +258,9 @@ form?.addEventListener('input', event => {
   for (const id of field.dataset.for.split(' ')) askAnew(document.getElementById(id));
 });
 
+// Enter in a box would load the page again, for an answer that is on its way already.
+form?.addEventListener('submit', event => { if (!event.submitter) event.preventDefault(); });
+
 for (const filters of all('form.filters')) {
   for (const kind of ['input', 'submit']) filters.addEventListener(kind, event => {
     event.preventDefault();
