@@ -59,7 +59,7 @@ func newSite(t *testing.T, options siteOptions) *site {
 	s.write(s.on("gpu-01", "agent-flags"), "--sim --sim-card 1 --host gpu-01")
 	s.write(s.on("gpu-02", "agent-flags"), "--sim --sim-card 2 --host gpu-02")
 	s.must(os.Mkdir(s.file(""), 0o700))
-	s.bash("fleetctl config init . --hosts host-a,host-b,host-c " + options.initFlags)
+	s.bash(cmp.Or(options.program, "fleetctl") + " config init . --hosts host-a,host-b,host-c " + options.initFlags)
 	s.sh(`for file in a/*; do put $file host-a; done
 		for file in b/*; do put $file host-b; done
 		for file in c/*; do put $file host-c; done
