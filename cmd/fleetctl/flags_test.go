@@ -15,7 +15,9 @@ func TestFlagNames(t *testing.T) {
 	if code != exitcode.OK || got != want || said != "" {
 		t.Errorf("--cap: exit %d, %q\n%s\nwant as for --quota:\n%s", code, said, got, want)
 	}
-	for _, args := range []string{"fit predict", "quota recommend", "quota replicas", "trace replay", "program predict"} {
+	for _, args := range []string{
+		"fit predict", "quota recommend", "quota replicas", "trace replay", "program predict", "coefficients get",
+	} {
 		help, _, _ := fleetctl(t, append(strings.Fields(args), "--help")...)
 		if !strings.Contains(help, "--kind ") || strings.Contains(help, "cap-kind") || strings.Contains(help, "quota-kind") {
 			t.Errorf("%s --help has another name for --kind:\n%s", args, help)

@@ -26,12 +26,13 @@ func (r *reading) add(c *cobra.Command) {
 	r.filter = map[string]*string{}
 	for name, help := range map[string]string{
 		"gpu": "only this GPU model", "driver": "only this driver; all is safe under each", "workload": "only this workload",
-		"origin": "only measured, simulated or imported", "quota_kind": "only this quota kind",
+		"origin": "only measured, simulated or imported",
 		"torch": "only this PyTorch version", "chunk_size": "only this chunk size, 0 for none",
 		"target": "only cap, reserve, allocated, reserved or process",
 	} {
 		r.filter[name] = c.Flags().String(strings.ReplaceAll(name, "_", "-"), "", help)
 	}
+	r.filter["quota_kind"] = c.Flags().String("kind", "", "only this quota kind")
 	c.Flags().StringArrayVar(&r.env, "env", nil, "only this environment, as KEY=VALUE for each variable, or none")
 	c.Flags().StringArrayVar(&r.params, "param", nil, "only this workload parameter, like recycles=3; may be repeated")
 	c.Flags().BoolVar(&r.compact, "compact", false, "leave the covariances out of the JSON")
