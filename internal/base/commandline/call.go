@@ -16,6 +16,8 @@ import (
 type Call struct {
 	// Script is the file's name without its folder, or the module's.
 	Script string
+	// file is the same for train.py and for the module app.train.
+	file string
 	// variables are those that are set before the script, as after env.
 	variables []string
 	// arguments follow the script, with --flag=value as two.
@@ -44,11 +46,20 @@ func ParseTemplate(words []string) Call {
 // FindIn returns the call of the same script in another command line, if that has one.
 func (c Call) FindIn(words []string) (_ Call, isFound bool) {
 	words = splitShellScript(words)
-	at := slices.IndexFunc(words, func(word string) bool { return nameScript(word) == c.Script })
-	if at < 0 {
-		return Call{}, false
+	for at := range words {
+		if nameFile(words, at) == c.file {
+			return newCall(words, at), true
+		}
 	}
-	return newCall(words, at), true
+	return Call{}, false
+}
+
+// nameFile returns the name of the file that one of some words would run.
+func nameFile(words []string, at int) string {
+	if at > 0 && words[at-1] == "-m" {
+		return words[at][strings.LastIndex(words[at], ".")+1:] + ".py"
+	}
+	return nameScript(words[at])
 }
 
 // splitShellScript replaces the script of sh -c with its words.
@@ -72,7 +83,8 @@ func nameScript(word string) string {
 }
 
 func newCall(words []string, script int) Call {
-	c := Call{Script: nameScript(words[script]), variables: lists.Keep(words[:script], variableWord().MatchString)}
+	c := Call{Script: nameScript(words[script]), file: nameFile(words, script)}
+	c.variables = lists.Keep(words[:script], variableWord().MatchString)
 	for _, word := range words[script+1:] {
 		flag, value, hasValue := strings.Cut(word, "=")
 		switch {

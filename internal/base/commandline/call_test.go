@@ -25,6 +25,8 @@ func TestReadNumbersFindsTheSizesOfTheSweptScript(t *testing.T) {
 		{"python gen.py --shape {batch} {seq_len}", "python gen.py -v --shape 64 512", []int{512}, []int{64}},
 		{"env LEN={seq_len} python job.py", "env A=1 LEN=512 python job.py", []int{512}, nil},
 		{"sh -c 'python job.py {seq_len} > log'", "python job.py 512", []int{512}, nil},
+		{positional, "python -m app.job 512 64 3", []int{512}, []int{64}},
+		{"python -m app.train {seq_len}", "python app/train.py 512", []int{512}, nil},
 		{"fold {seq_len}", "/usr/local/bin/fold 512", []int{512}, nil},
 	} {
 		template := ParseTemplate(Split(c.template))
