@@ -40,7 +40,7 @@ type StepKind struct {
 	// Bytes is what the forward passes of the largest step allocate, or 0 if that is not known.
 	Bytes  Bytes       `json:"bytes,omitempty"`
 	Inputs []StepInput `json:"inputs,omitempty"`
-	// Differs is set only where there are no inputs. It says that the steps differ in size, and show no limit.
+	// Differs says that the steps differ in their bytes, although they have equal inputs or none.
 	Differs bool `json:"differs,omitempty"`
 	// Tokens is the length of the longest reply that was generated, and WithPrompt that of prompt and reply.
 	Tokens     int `json:"tokens,omitempty"`

@@ -20,8 +20,8 @@ type axis struct {
 	*series
 	value  int
 	varies bool
-	// isBesideVarying says that another axis of its tensor, other than the first, varies. This one is then the batch
-	// or the features, whatever its size.
+	// isBesideVarying says that another axis of its tensor, other than the first, varies, or that it is the last of a
+	// tensor of floats beside such a one. It is then the batch or the features, whatever its size.
 	isBesideVarying bool
 }
 
@@ -29,15 +29,17 @@ func (j *job) open(cell Cell, summary proto.StepKind) kind {
 	k := kind{StepKind: summary, size: size{cell.SeqLen, cell.Batch}}
 	k.bytes = j.series[keyOf(summary, ofBytes, 0)]
 	k.count = j.series[keyOf(summary, ofCount, 0)]
+	anyLengthVaries := slices.ContainsFunc(summary.Inputs, hasVaryingLength)
 	for _, input := range summary.Inputs {
-		hasVaryingLength := slices.ContainsFunc(input.Varying, func(axis int) bool { return axis > 0 })
+		lengthVaries := hasVaryingLength(input)
 		for i, value := range input.Shape {
 			if i == 0 && !input.IsOfFirstModule() { // a loss may get all tokens of the batch in one row
 				continue
 			}
 			a := axis{series: j.series[keyOf(summary, input.Name, i)], value: value}
-			a.varies = slices.Contains(input.Varying, i) && (i > 0 || !hasVaryingLength)
-			a.isBesideVarying = hasVaryingLength && !a.varies
+			a.varies = slices.Contains(input.Varying, i) && (i > 0 || !lengthVaries)
+			isFeatures := anyLengthVaries && !input.IsInteger && i == len(input.Shape)-1
+			a.isBesideVarying = !a.varies && (lengthVaries || isFeatures)
 			k.axes = append(k.axes, a)
 		}
 	}
@@ -45,6 +47,10 @@ func (j *job) open(cell Cell, summary proto.StepKind) kind {
 		k.axes = append(k.axes, axis{series: j.series[keyOf(summary, ofTokens, 0)], value: summary.Tokens})
 	}
 	return k
+}
+
+func hasVaryingLength(input proto.StepInput) bool {
+	return slices.ContainsFunc(input.Varying, func(axis int) bool { return axis > 0 })
 }
 
 // mayBeLength reports whether an axis can be the one that the sweep sets. One that is the same at other lengths is not.
@@ -67,7 +73,7 @@ func (k kind) writesLength() bool {
 // fallsShort reports whether the kind's inputs differ or stop following the length, and have not reached it.
 func (k kind) fallsShort() bool {
 	if k.hasLength() {
-		return false
+		return k.Differs && !k.bytes.keepsPace(k.length)
 	}
 	varying := lists.Keep(k.axes, func(a axis) bool { return a.varies })
 	following := lists.Keep(k.axes, func(a axis) bool { return !a.varies && a.byLength != nil })
@@ -79,7 +85,7 @@ func (k kind) fallsShort() bool {
 		return true
 	case slices.ContainsFunc(following, func(a axis) bool { return !a.hasStopped(here(a)) }):
 		return false
-	case len(varying) > 0 || k.Differs:
+	case len(varying) > 0, k.Differs && len(k.Inputs) == 0:
 		return true
 	}
 	// A job that cuts a longer input into more pieces of one size has reached it.

@@ -7,6 +7,8 @@
 //   - Steps whose inputs differ have fallen short, unless their largest keeps one relation to the length.
 //   - Steps that are all alike have fallen short only if they followed the length in shorter cells, and no longer do.
 //
+// Steps with equal inputs of the full length may still work on only a part of them, which shows in their bytes.
+//
 // The package is pure. Start reading at FindShortfalls.
 package reach
 
@@ -63,7 +65,10 @@ func (j *job) judge(cell Cell, steps *proto.Steps) (_ Shortfall, isShort bool) {
 		short := Shortfall{SeqLen: cell.SeqLen, Batch: cell.Batch, Trains: k.Trains}
 		isMain := k.Trains == trains
 		hasOwnLength := !k.Trains && (lengthIsOfReply || isSmallSample(kinds, k))
-		staysBelow := isMain && j.takesLength && neverComesClose(kinds, k)
+		// Several steps that are alike show that an evaluation has a length of its own. One does not.
+		mayBeByChance := k.Count == 1 && k.Tokens == 0 && !isSmallBesideTraining(kinds, k)
+		mustFollow := isMain || mayBeByChance
+		staysBelow := mustFollow && j.takesLength && neverComesClose(kinds, k)
 		if !hasOwnLength && (staysBelow || k.fallsShort()) {
 			short.Reached = k.measureLongest()
 			return short, true
@@ -82,8 +87,8 @@ func (j *job) judge(cell Cell, steps *proto.Steps) (_ Shortfall, isShort bool) {
 // own follow the length. That is all there is to see of a single step, in a sweep of one length.
 func neverComesClose(kinds []kind, k kind) bool {
 	mayFollow := func(other kind) bool {
-		isAlike := other.Trains == k.Trains
-		return other.Tokens > 0 || (isAlike && other.mayFollowLength())
+		counts := other.Trains == k.Trains || other.Tokens > 0
+		return other.writesLength() || (counts && other.mayFollowLength())
 	}
 	return k.measureTokens() > 0 && !slices.ContainsFunc(kinds, mayFollow)
 }
@@ -94,8 +99,12 @@ const sampleRoom = 4
 // isSmallSample reports whether a kind generates from prompts that are the same in all cells, and would stay far below
 // the job's training even if they had the full length.
 func isSmallSample(kinds []kind, k kind) bool {
-	isKnown := k.Bytes > 0 && k.measureTokens() > 0
-	if k.Tokens == 0 || !isKnown || k.bytes.byLength != nil {
+	return k.Tokens > 0 && k.bytes.byLength == nil && isSmallBesideTraining(kinds, k)
+}
+
+// isSmallBesideTraining reports whether a kind would stay far below the job's training even at the full length.
+func isSmallBesideTraining(kinds []kind, k kind) bool {
+	if k.Bytes == 0 || k.measureTokens() == 0 {
 		return false
 	}
 	atFullLength := k.Bytes / proto.Bytes(k.measureTokens()) * proto.Bytes(k.length)

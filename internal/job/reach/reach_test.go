@@ -22,6 +22,14 @@ func tokens(trains bool, count, width int, varies bool) proto.StepKind {
 func padded(width int) proto.StepKind         { return tokens(true, 3, width, false) }
 func dynamic(count, width int) proto.StepKind { return tokens(true, count, width, true) }
 
+// trimmed returns steps that get padded inputs, and work on at most some of their tokens.
+func trimmed(width, longest int) proto.StepKind {
+	k := padded(width)
+	k.Differs = true
+	k.Bytes = padded(longest).Bytes
+	return k
+}
+
 func withInput(k proto.StepKind, shape []int, varying ...int) proto.StepKind {
 	k.Inputs = append(k.Inputs, proto.StepInput{Name: "0.1", Shape: shape, Varying: varying})
 	return k
@@ -86,7 +94,12 @@ func TestJobsThatFallShort(t *testing.T) {
 		"training below every length": {func(n int) []proto.StepKind {
 			return []proto.StepKind{tokens(true, 1, 96, false), tokens(false, 12, n, true)}
 		}, all},
-		"no tensors": {one(func(int) proto.StepKind { return proto.StepKind{Differs: true} }), all},
+		"one short batch of evaluation": {func(n int) []proto.StepKind {
+			return []proto.StepKind{padded(n), tokens(false, 1, 90, false)}
+		}, all},
+		"a reply far below the length": {one(func(int) proto.StepKind { return writing(padded(20), 5) }), all},
+		"padding that is cut off":      {one(func(n int) proto.StepKind { return trimmed(n, min(n, 301)) }), top},
+		"no tensors":                   {one(func(int) proto.StepKind { return proto.StepKind{Differs: true} }), all},
 	} {
 		if got := listShortLengths(sweep(c.job, all...)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: it falls short at %v, want %v", name, got, c.want)
@@ -119,6 +132,12 @@ func TestJobsThatReachTheirLengths(t *testing.T) {
 		"an evaluation of one length": func(n int) []proto.StepKind {
 			return []proto.StepKind{padded(n), tokens(false, 3, 128, false)}
 		},
+		"uneven work on full inputs": one(func(n int) proto.StepKind { return trimmed(n, n) }),
+		"a tiny trial before the training": func(n int) []proto.StepKind {
+			trial := tokens(false, 1, 16, false)
+			trial.Bytes = proto.MiB
+			return []proto.StepKind{trial, padded(n)}
+		},
 		"samples after the training": func(n int) []proto.StepKind {
 			sample := writing(dynamic(2, 9), 6)
 			sample.Bytes = proto.MiB
@@ -145,6 +164,17 @@ func TestASweepOfOneCell(t *testing.T) {
 		cells[0].Recordings = append(cells[0].Recordings, &proto.Steps{Kinds: []proto.StepKind{dynamic(3, 512)}})
 		if got := FindShortfalls(cells, true); len(got) > 0 {
 			t.Errorf("%+v, and another recording that reaches the length: got %+v", kind, got)
+		}
+	}
+}
+
+func TestOneCellIsNotReachedByWhatOnlyLooksLikeItsLength(t *testing.T) {
+	for name, kind := range map[string]proto.StepKind{
+		"a vector as wide as the length": withInput(dynamic(5, 140), []int{16, 512}),
+		"padding that is cut off":        trimmed(512, 140),
+	} {
+		if got := listShortLengths(sweep(one(func(int) proto.StepKind { return kind }), 512)); len(got) == 0 {
+			t.Errorf("%s has reached the length", name)
 		}
 	}
 }

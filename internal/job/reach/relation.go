@@ -51,6 +51,19 @@ func (s *series) keepsRelation(here point, steps int) bool {
 	})
 }
 
+// leastPace allows for the bytes of a step that do not depend on the length.
+const leastPace = 0.9
+
+// keepsPace reports whether a number grows at least as the length does, from the cell before one, or else to the next.
+func (s *series) keepsPace(length int) bool {
+	if len(s.byLength) < 2 {
+		return false
+	}
+	at := max(1, slices.IndexFunc(s.byLength, func(p point) bool { return p.at >= length }))
+	perToken := func(p point) float64 { return float64(p.value) / float64(p.at) }
+	return perToken(s.byLength[at]) >= leastPace*perToken(s.byLength[at-1])
+}
+
 // wasLengthBefore reports whether the number was the length in a cell that is shorter than some length.
 func (s *series) wasLengthBefore(length int) bool {
 	return slices.ContainsFunc(s.byLength, func(p point) bool { return p.at < length && isNear(p.value, p.at) })

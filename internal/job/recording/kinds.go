@@ -55,8 +55,10 @@ func DescribeSteps(rec *trace.Recording, calls []Call) *proto.Steps {
 		if len(summary.Inputs) == 0 && kind.steps[0].loop != nil {
 			summary.Differs = h.mayMeetLargerStep(*kind.steps[0].loop)
 		}
+		// Steps that differ although their inputs do not may be just those whose memory rises.
+		isUneven := slices.ContainsFunc(summary.Inputs, hasVaryingAxis) || (summary.Differs && summary.Inputs == nil)
 		for _, s := range kind.steps {
-			varies[s.loop] = varies[s.loop] || summary.Differs || slices.ContainsFunc(summary.Inputs, hasVaryingAxis)
+			varies[s.loop] = varies[s.loop] || isUneven
 		}
 		described.Rises = described.Rises || summary.Tokens >= fewestTokens
 		described.Kinds = append(described.Kinds, summary)

@@ -92,6 +92,7 @@ func (k *kind) describe() proto.StepKind {
 	summary := proto.StepKind{Module: k.steps[0].calls[0].Class, Trains: k.steps[0].trains}
 	var firsts [][]proto.StepInput
 	var before []proto.StepInput
+	bytesByCalls := map[string][]int64{}
 	tokens := 0
 	for i, s := range k.steps {
 		inputs := k.listInputs(s)
@@ -103,6 +104,8 @@ func (k *kind) describe() proto.StepKind {
 		} else {
 			tokens = 1
 			firsts = append(firsts, inputs)
+			calls := fmt.Sprint(len(s.calls), inputs)
+			bytesByCalls[calls] = append(bytesByCalls[calls], s.bytes)
 			for _, input := range inputs {
 				summary.Inputs = addInput(summary.Inputs, input)
 			}
@@ -110,10 +113,23 @@ func (k *kind) describe() proto.StepKind {
 		before = inputs
 	}
 	summary.Count = len(firsts)
+	for _, bytes := range bytesByCalls {
+		summary.Differs = summary.Differs || (len(summary.Inputs) > 0 && differWidely(bytes))
+	}
 	for i, input := range summary.Inputs {
 		summary.Inputs[i].Varying = listVaryingAxes(input, firsts)
 	}
 	return summary
+}
+
+// widestSpread is how many times the bytes of one step another with the same inputs may take, as when layers are
+// dropped at random. Beyond that, the job works on only a part of its inputs.
+const widestSpread = 1.5
+
+// differWidely takes the bytes of steps with the same inputs. It leaves out the first, which also fills caches.
+func differWidely(bytes []int64) bool {
+	later := bytes[1:]
+	return len(later) > 1 && float64(slices.Max(later)) > widestSpread*float64(slices.Min(later))
 }
 
 // addsToken reports whether a step goes on with a reply of some tokens: each size of its inputs is as in the step

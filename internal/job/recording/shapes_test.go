@@ -53,6 +53,18 @@ func TestTheTokensOfAReplyAreOneStep(t *testing.T) {
 	}
 }
 
+func TestStepsWithEqualInputsDifferByTheirBytes(t *testing.T) {
+	for want, sizes := range map[bool][]int64{true: {90, 140, 70, 120}, false: {900, 100, 110, 100}} {
+		var steps []step
+		for _, bytes := range sizes {
+			steps = append(steps, step{calls: callsOf(true, [2]int{16, 512}), trains: true, bytes: bytes})
+		}
+		if got := sortIntoKinds(steps)[0].describe(); got.Differs != want {
+			t.Errorf("%v: got %+v", sizes, got)
+		}
+	}
+}
+
 func TestTrainingAndEvaluationAreDifferentKinds(t *testing.T) {
 	calls := append(callsOf(true, [2]int{16, 301}), callsOf(false, [2]int{8, 512}, [2]int{8, 512})...)
 	steps := DescribeSteps(nil, calls)
