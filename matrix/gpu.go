@@ -7,7 +7,12 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
+
+// deviceName matches how PyTorch, CUDA_VISIBLE_DEVICES and Linux name one device of a host.
+var deviceName = lazyregexp.New(`^(?i)(?:(?:cuda|gpu|cpu|/dev/nvidia)[: ]?[0-9]*|[0-9]{1,2}` +
+	`|(?:GPU|MIG)-[0-9a-f]{8}-.*)$`)
 
 // matchGPU returns the agents' name for the GPU in target.gpu, which may be a short name like
 // "RTX 5090". It returns "" after an error.

@@ -73,6 +73,11 @@ func (r *reader) bound(s section, key string, step proto.Bytes, judge bool) (pro
 	if !ok || !judge || value%step == 0 {
 		return value, ok
 	}
+	if key == "max" && value < step {
+		r.fail(at, "quota.max: %q is %d bytes, so nothing could run; write a larger amount with its unit, like 16GiB",
+			at.Value, int64(value))
+		return 0, false
+	}
 	inside := value.RoundDown(step)
 	if key == "min" {
 		inside = value.RoundUp(step)

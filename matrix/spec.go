@@ -206,5 +206,10 @@ func (r *reader) target(n *yaml.Node, spec *Spec) {
 		r.fail(at, "target.gpu: %q is not a GPU name as nvidia-smi prints it, for example NVIDIA H200", text)
 		return
 	}
+	if r.isNew && deviceName().MatchString(text) {
+		r.fail(at, "target.gpu: %q names a device, not a model; write the name that nvidia-smi prints, "+
+			"for example NVIDIA H200, or leave target.gpu out", text)
+		return
+	}
 	spec.GPU, spec.gpuAt = text, at
 }
