@@ -49,6 +49,11 @@ func (l limitRow) IsLost() bool {
 // CSV returns the address of the comparison as a table.
 func (d compareData) CSV() string { return "/compare?" + d.Asked.Encode() + "&format=csv" }
 
+// sideParameters name the two sides of a comparison in an address.
+func sideParameters() []string {
+	return []string{"after", "before", "after_gpu", "before_gpu", "after_driver", "before_driver"}
+}
+
 func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	sweeps, err := client.Sweeps(r.Context())
 	if err != nil {
@@ -59,7 +64,7 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 		return nil, err
 	}
 	d := compareData{Asked: url.Values{}, Sweeps: sweeps.Sweeps}
-	for _, name := range []string{"after", "before", "after_gpu", "before_gpu", "after_driver", "before_driver"} {
+	for _, name := range sideParameters() {
 		if v := r.URL.Query().Get(name); v != "" {
 			d.Asked.Set(name, v)
 		}

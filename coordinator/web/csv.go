@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // tabled is what a view shows that can be had as a table too.
@@ -44,6 +45,14 @@ func keepAsText(text string) string {
 		return "'" + text
 	}
 	return text
+}
+
+// formatAmount leaves an amount that is not known empty, since a spreadsheet would compute with 0.
+func formatAmount(b proto.Bytes) string {
+	if b == 0 {
+		return ""
+	}
+	return fmt.Sprint(int64(b))
 }
 
 func (list[T]) fileName() []string { return nil }

@@ -197,6 +197,9 @@ func (l list[T]) keys() []string {
 	return lists.Map(l.columns, func(c column[T]) string { return c.key })
 }
 
+// parameters returns those of the list's address.
+func (l list[T]) parameters() []string { return append(l.keys(), "q", "action", "sort", "page") }
+
 func trueFirst(a, b bool) int {
 	switch {
 	case a == b:

@@ -41,6 +41,9 @@ type picture struct {
 
 // slider is the choice of a quota, in MiB.
 type slider struct {
+	// MissingQuota is the cap that was asked for, if the slider does not have it.
+	MissingQuota int64
+
 	Low, High, Quota int64
 	// Top and Bottom are the edges of the picture.
 	Top, Bottom int64
@@ -148,6 +151,9 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	}
 	p.Quota = cmp.Or(p.Quota, mebi(int64(p.Edges.Boundary)), p.High)
 	p.Quota = min(max(p.Quota/2*2, p.Low), p.High)
+	if p.Quota != quota {
+		p.MissingQuota = quota
+	}
 	if !p.Whole {
 		cases = []timeline.Case{{From: p.Quota << 20, To: (p.Quota + 2) << 20, Course: uncapped}}
 		if p.Quota<<20 < uncapped.PeakReserved || set.Expandable || set.GCThreshold > 0 || set.ZeroFraction { // else the cap changes nothing

@@ -61,6 +61,15 @@ func askedIn(q url.Values, s subject) asked {
 // Mistake says what is wrong with the length or the batch, or is empty.
 func (a asked) Mistake() string { return cmp.Or(a.TypedSeqLen.Mistake, a.TypedBatch.Mistake) }
 
+// cardMistake says what is wrong with the card, or is empty.
+func (a asked) cardMistake() string {
+	if _, err := cards.ParseMemory(a.Card); err != nil {
+		return fmt.Sprintf("The card %.40q is not known. Choose one from the menu, or give its memory, like 24GB.",
+			a.Card)
+	}
+	return ""
+}
+
 // askedOf reads a request's question, and lists all that it could have asked about.
 func askedOf(r *http.Request, client *api.Client) (asked, []subject, error) {
 	boundaries, err := client.Boundaries(r.Context(), nil)
@@ -242,7 +251,7 @@ func (s *site) answer(r *http.Request, client *api.Client, name string, a asked)
 	}
 	mistake := a.Mistake()
 	if name == "fits" { // it asks for the length
-		mistake = a.TypedBatch.Mistake
+		mistake = cmp.Or(a.TypedBatch.Mistake, a.cardMistake())
 	}
 	if mistake != "" {
 		return answered{asked: a, Refused: mistake}, nil

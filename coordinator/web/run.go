@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -112,11 +112,14 @@ func (s *site) runData(r *http.Request, client *api.Client) (runData, error) {
 	if q := r.URL.Query(); q.Has("conf") {
 		conf = q.Get("conf")
 	}
-	quota, _ := strconv.ParseInt(r.URL.Query().Get("quota"), 10, 40) // what is no number is none
+	quota, err := numberField{"quota", "quota is in MiB, and", proto.Range{1, math.MaxInt32}}.require(r.URL.Query(), 0)
+	if err != nil {
+		return runData{}, err
+	}
 	var p picture
 	_, mapped := found.maps.Get(conf)
 	err = s.cache.replay(r.Context(), found.Events > smallEvents && !mapped, found, func(ctx context.Context) (err error) {
-		p, err = pictureOf(found, conf, max(0, quota), func() bool { return ctx.Err() != nil })
+		p, err = pictureOf(found, conf, int64(quota), func() bool { return ctx.Err() != nil })
 		return cmp.Or(err, ctx.Err())
 	})
 	if err == nil && p.Cap > 0 {

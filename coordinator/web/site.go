@@ -121,6 +121,9 @@ type content func(r *http.Request, client *api.Client) (any, error)
 func (s *site) page(name string, make content) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		data, err := make(r, s.client(r))
+		if err == nil {
+			err = checkAddress(r.URL.RawQuery, listParameters(name, data))
+		}
 		if err != nil {
 			s.refuse(w, r, err)
 			return

@@ -41,7 +41,7 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 	d.MaxTokens, d.TypedTokens = numberField{"max_tokens_per_batch", "Tokens per batch", anyCount}.read(form, 0)
 	d.KeepResults, d.TypedKept = numberField{"keep_results", "The number of results", anyCount}.read(form, 0)
 	d.EmptyCache = form.Get("empty_cache") == "true"
-	switch mistake := cmp.Or(a.Mistake(), d.TypedTokens.Mistake, d.TypedKept.Mistake); {
+	switch mistake := cmp.Or(a.Mistake(), a.cardMistake(), d.TypedTokens.Mistake, d.TypedKept.Mistake); {
 	case a.Subject.Query == nil:
 		d.Refused = nothingKnown
 	case mistake != "":

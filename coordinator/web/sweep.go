@@ -108,7 +108,12 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	running := len(lists.Keep(report.Cells, func(c proto.CellReport) bool {
 		return c.State == proto.CellRunning && !c.Queued
 	}))
-	from, to, all := number(r.URL.Query().Get("from"), 1), number(r.URL.Query().Get("to"), math.MaxInt), len(report.Cells)
+	from, errFrom := numberField{"from", "from", lengthField().allowed}.require(r.URL.Query(), 1)
+	to, errTo := numberField{"to", "to", lengthField().allowed}.require(r.URL.Query(), math.MaxInt)
+	if err := cmp.Or(errFrom, errTo); err != nil {
+		return nil, err
+	}
+	all := len(report.Cells)
 	report.Cells = slices.DeleteFunc(report.Cells, func(c proto.CellReport) bool { return c.SeqLen < from || c.SeqLen > to })
 	d := sweepOf(report)
 	d.Running = running
@@ -250,7 +255,8 @@ func (d sweepData) table() [][]string {
 	out[0] = append(out[0], "params")
 	for _, c := range d.Report.Cells {
 		out = append(out, []string{string(c.ID), c.Workload.String(), c.GPU, c.Driver, fmt.Sprint(c.SeqLen), fmt.Sprint(c.Batch), fmt.Sprint(c.ChunkSize), proto.EnvString(c.Env),
-			string(c.QuotaKind), string(c.Origin), string(c.State), fmt.Sprint(int64(c.Boundary.Boundary)), fmt.Sprint(int64(c.LowestPass)), fmt.Sprint(int64(c.NoRetry)), fmt.Sprint(int64(c.PeakReserved)), c.Reason})
+			string(c.QuotaKind), string(c.Origin), string(c.State), formatAmount(c.Boundary.Boundary),
+			formatAmount(c.LowestPass), formatAmount(c.NoRetry), formatAmount(c.PeakReserved), c.Reason})
 		out[len(out)-1] = append(out[len(out)-1], proto.EnvString(c.Workload.WithoutVersion().Params))
 	}
 	return out

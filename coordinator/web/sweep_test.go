@@ -97,3 +97,21 @@ func TestSweepSaysHowDriversDiffer(t *testing.T) {
 	n.settle(after, proto.GiB+2*proto.MiB)
 	n.shows("/sweeps/s1", "against 580.1: boundaries &#43;2 MiB, whole process not compared", "1026 MiB")
 }
+
+func TestACellWithoutAResultHasNoAmountsInTheCSV(t *testing.T) {
+	n := newNode(t, false)
+	n.sweep("three", cell(128), cell(256), cell(384))
+	n.settle(cell(128), proto.GiB)
+	n.settle(cell(256), 0)
+	for _, want := range []string{",bisected,1073741824,1073741824,,,", ",failed,,,,,it crashed", ",pending,,,,,"} {
+		n.shows("/sweeps/s1?format=csv", want)
+	}
+}
+
+func TestASweepWithoutAnAgentNeedsAction(t *testing.T) {
+	n := newNode(t, false)
+	n.sweep("stuck", cell(128))
+	n.shows("/sweeps?action=needed", "1 row", "waits for an agent")
+	n.settle(cell(128), proto.GiB)
+	n.shows("/sweeps?action=needed", "0 rows")
+}

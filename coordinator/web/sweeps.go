@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -19,10 +20,14 @@ import (
 type sweepRow struct {
 	registry.Summary
 	Rollouts []rolloutRow
+	// LacksAgent says that some of its cells wait for a GPU model and driver that no agent has.
+	LacksAgent bool
 }
 
 // NeedsAction implements listed. Failed cells do not count, because nobody can acknowledge them.
-func (s sweepRow) NeedsAction() bool { return len(s.Rollouts) > 0 && s.Rollouts[0].Open }
+func (s sweepRow) NeedsAction() bool {
+	return s.LacksAgent || len(s.Rollouts) > 0 && s.Rollouts[0].Open
+}
 
 // Cards lists the sweep's GPU models without their brand.
 func (s sweepRow) Cards() string {
@@ -82,9 +87,22 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 	for _, one := range rollouts.Rows {
 		bySweep[one.Sweep.ID] = append(bySweep[one.Sweep.ID], one)
 	}
-	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow { return sweepRow{s, bySweep[s.Matrix.ID]} })
+	ctx, cancel := context.WithTimeout(r.Context(), findingsWithin)
+	defer cancel()
+	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow {
+		return sweepRow{s, bySweep[s.Matrix.ID], lacksAgent(ctx, client, s)}
+	})
 	shown := newList(rows, sweepColumns(), r.URL.Query(), historyRows)
 	return listWithPolicies[sweepRow]{shown, rollouts.Policies, rollouts.Blocked}, nil
+}
+
+// lacksAgent reports whether a sweep is known to wait for an agent that is not there.
+func lacksAgent(ctx context.Context, client *api.Client, s registry.Summary) bool {
+	if s.State != registry.SweepRunning || ctx.Err() != nil {
+		return false
+	}
+	progress, _ := client.Progress(ctx, s.Matrix.ID) // the list is of use without it, and Home says what has failed
+	return slices.ContainsFunc(progress.Waits, func(w proto.Wait) bool { return w.Reason == proto.WaitNoAgent })
 }
 
 func sweepColumns() []column[sweepRow] {

@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// errMistyped is returned by a view that has no form in which to show a typed number's mistake.
+// errMistyped is returned for a mistake in an address, where the view has no form in which to show it.
 var errMistyped = errors.New("this address is mistyped")
 
 // typed is a number of a question, as its box shows it. A text that is no such number never stands for another one:
@@ -52,5 +52,15 @@ func (f numberField) read(q url.Values, usual int) (int, typed) {
 		t.Mistake = fmt.Sprintf("%s must be a whole number from %d to %d.", f.title, f.allowed[0], f.allowed[1])
 		return usual, t
 	}
+	t.Text = strconv.Itoa(n) // a box for numbers would show "+200" as empty
 	return n, t
+}
+
+// require is read for a number without a box.
+func (f numberField) require(q url.Values, usual int) (int, error) {
+	n, t := f.read(q, usual)
+	if t.Mistake != "" {
+		return 0, fmt.Errorf("%w: %s", errMistyped, t.Mistake)
+	}
+	return n, nil
 }

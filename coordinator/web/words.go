@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -46,7 +47,7 @@ func words() template.FuncMap {
 
 		"shortError": shortError, "distinctWaits": statustext.DistinctWaits, "firstSentence": statustext.FirstSentence,
 		"isCarriedOver": isCarriedOver, "uncovered": describeUncovered, "finishedCells": countFinishedCells,
-		"contains": strings.Contains, "outcome": describeRunOutcome,
+		"contains": strings.Contains, "outcome": describeRunOutcome, "keepFlags": keepFlagsWhole,
 	}
 }
 
@@ -122,4 +123,12 @@ func describeSizes(r proto.Range) string {
 		return fmt.Sprint(r[0])
 	}
 	return fmt.Sprintf("%d–%d", r[0], r[1])
+}
+
+var commandFlag = regexp.MustCompile(` (--[a-z][a-z-]{0,30})`)
+
+// keepFlagsWhole escapes a text, and keeps a browser from breaking its line at a hyphen of a command's flag.
+func keepFlagsWhole(text string) template.HTML {
+	escaped := template.HTMLEscapeString(text)
+	return template.HTML(commandFlag.ReplaceAllString(escaped, ` <span class="together">$1</span>`))
 }

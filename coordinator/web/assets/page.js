@@ -78,6 +78,7 @@ function question() {
 
 // fetchPage returns {page}, or {problem} with the reason why there is none.
 async function fetchPage(url, patience) {
+  const waiting = setTimeout(sayStillWaiting, staleAfter);
   try {
     const answer = await fetch(url, { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(patience) });
     if (answer.redirected) {
@@ -89,6 +90,14 @@ async function fetchPage(url, patience) {
     return { problem: page.querySelector('[role=alert]')?.textContent ?? 'the coordinator answers with the status ' + answer.status };
   } catch (_) {
     return { problem: 'the coordinator does not answer' };
+  } finally {
+    clearTimeout(waiting);
+  }
+}
+
+function sayStillWaiting() {
+  for (const note of all('[data-unanswered] > p.soft')) {
+    note.textContent = `No answer after ${staleAfter / 1000} seconds: the coordinator is busy or has stalled. Still waiting …`;
   }
 }
 
@@ -260,6 +269,17 @@ form?.addEventListener('input', event => {
 
 // Enter in a box would load the page again, for an answer that is on its way already.
 form?.addEventListener('submit', event => { if (!event.submitter) event.preventDefault(); });
+
+// A form with data-sends gets its answer as a new page. The old one is hidden from the first change on, and Back
+// returns to the question that it answers.
+for (const sender of all('form[data-sends]')) {
+  sender.addEventListener('input', () => sender.classList.add('changed'));
+  addEventListener('pageshow', event => {
+    if (!event.persisted) return;
+    sender.reset();
+    sender.classList.remove('changed');
+  });
+}
 
 for (const filters of all('form.filters')) {
   for (const kind of ['input', 'submit']) filters.addEventListener(kind, event => {
