@@ -46,14 +46,6 @@ func edit[T any](field **T) *T {
 	return *field
 }
 
-// editEach is edit for the items of a list.
-func editEach[List ~[]T, T any](field *List, change func(*T)) {
-	*field = slices.Clone(*field)
-	for i := range *field {
-		change(&(*field)[i])
-	}
-}
-
 func (f *feature) isInCommand(c Command) bool { return f.inCommand != nil && f.inCommand(c) }
 
 func (f *feature) isInView(v View) bool {
