@@ -21,6 +21,8 @@ type Model struct {
 	Buffers proto.Bytes
 	// Activations are held for each token, besides those of the two layers.
 	Activations proto.Bytes
+	// DriverActivations are held for each token too, but only under NextDriver.
+	DriverActivations proto.Bytes
 	// Hump is held up to the length HumpEnd, as by an algorithm that is only used for short inputs.
 	Hump proto.Bytes
 	// Jump is one more way in which its memory jumps.
@@ -114,6 +116,9 @@ func (m Model) listExtras(cell proto.Cell) []proto.Bytes {
 	}
 	if cell.Torch == NewTorch {
 		extras = append(extras, workspace)
+	}
+	if cell.Driver == NextDriver {
+		extras = append(extras, m.DriverActivations*proto.Bytes(cell.SeqLen*cell.Batch))
 	}
 	return extras
 }
