@@ -117,9 +117,7 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 		cells = g.table.Cells.Overview().Keep(shows)
 	}
 	today := raises.MostOutside(situation.GPUs, situation.Describe(g.Group().Torch), cells.Examples()...)
-	if change, isStandIn := g.findDriverChange(); isStandIn {
-		today += change.Outside
-	}
+	today += g.driverContext()
 	has := formulaset.Context(pinned)
 	if today > 0 && has <= today.RoundUp(proto.DefaultStep) {
 		return withMargin(today) - has
@@ -127,37 +125,22 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 	return 0
 }
 
-// findDriverChange returns false unless the group stands in for another driver.
-func (g *Group) findDriverChange() (raises.DriverChange, bool) {
+// findDriverContext returns how much larger the context is under the driver that the group stands in for.
+func (g *Group) findDriverContext() proto.Bytes {
 	part := g.standsInFor
 	if part == nil || part.Driver.Version == g.Group().Driver {
-		return raises.DriverChange{}, false
+		return 0
 	}
-	torch := g.Group().Torch
-	key := parts.MemoKey{"driver change", g.table, torch, g.Set[0].QuotaKind, part.Driver.Version}
-	return parts.Remember(g.fleet, key, func() raises.DriverChange {
-		cells := g.table.Cells.Overview().Examples()
-		return raises.FindDriverChange(g.fleet, g.situation(), part.Driver.Version, torch, cells)
-	}), true
+	there := g.fleet.OnDriver(g.situation().Knowledge, part.Driver.Version)
+	return raises.FindLargerContext(g.situation(), there, g.Group().Torch, g.table.Cells.Overview().Examples())
 }
 
-func (g *Group) findDriverInside(c proto.Coefficients) proto.Bytes {
-	change, _ := g.findDriverChange()
-	largest := c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]) - formulaset.Context(c)
-	return change.InsideAt(largest).RoundUp(proto.DefaultStep)
-}
-
-// addDriverChange adds what a piece needs more under the driver that the group stands in for.
-func (g *Group) addDriverChange(c proto.Coefficients) proto.Coefficients {
-	change, isStandIn := g.findDriverChange()
-	if !isStandIn {
+// addDriverContext adds that to a reserve.
+func (g *Group) addDriverContext(c proto.Coefficients) proto.Coefficients {
+	if c.Target != proto.TargetReserve {
 		return c
 	}
-	c = formulaset.Add(c, "slack", float64(g.findDriverInside(c)))
-	if c.Target == proto.TargetReserve {
-		c = formulaset.Add(c, "context", float64(change.Outside.RoundUp(proto.DefaultStep)))
-	}
-	return c
+	return formulaset.Add(c, "context", float64(g.driverContext()))
 }
 
 // cover returns what package cover holds against each GPU.

@@ -42,6 +42,8 @@ type Group struct {
 	increaseAt func() func(boundary proto.Bytes) proto.Bytes
 	takenBack  func() warning.Warning
 	serve      func() formulaset.Set
+
+	driverContext func() proto.Bytes
 }
 
 // Open returns a group as it is served today.
@@ -65,6 +67,7 @@ func (g Group) start() *Group {
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.increaseAt = sync.OnceValue(g.prepareIncrease)
 	g.takenBack = sync.OnceValue(g.findTakenBack)
+	g.driverContext = sync.OnceValue(g.findDriverContext)
 	g.serve = sync.OnceValue(g.liftAll)
 	return &g
 }
@@ -119,7 +122,7 @@ func (g *Group) liftAll() formulaset.Set {
 		switch {
 		case !c.IsLimit():
 		case g.isAsStored:
-			set[i] = g.addDriverChange(formulaset.Warn(c))
+			set[i] = g.addDriverContext(formulaset.Warn(c))
 		default:
 			set[i] = g.lift(c, lacks)
 		}
@@ -199,7 +202,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	c = formulaset.Add(c, "slack", float64(g.findNewNoise()))
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
 	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
-	c = g.addDriverChange(c)
+	c = g.addDriverContext(c)
 	return formulaset.WithWarnings(c, g.advise(warnings.With(g.findOverCard(c))))
 }
 

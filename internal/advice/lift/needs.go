@@ -181,7 +181,7 @@ func (g *Group) listNeedsOfOldFit(pinned proto.Coefficients) (needs []need) {
 	margin := proto.MiB - 1 // amounts are whole MiB
 	if g.findContextLack(pinned) == 0 {
 		smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - context
-		margin = max(margin, sizing.Script.ShareOf(smallest-g.findInside(pinned)-g.findDriverInside(pinned)))
+		margin = max(margin, sizing.Script.ShareOf(smallest-g.findInside(pinned)))
 	}
 	for _, piece := range g.Serve().Target(pinned.Target) {
 		for _, size := range listSharedCorners(pinned.Domain, piece.Domain) {
@@ -211,9 +211,6 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 	if len(g.Needs()) == 0 {
 		return findLack(pinned, g.listNeedsOfOldFit(pinned), g.increaseAt()).bytes
 	}
-	change, _ := g.findDriverChange()
-	onOwnGPUs := g.increaseAt()
-	increaseAt := func(boundary proto.Bytes) proto.Bytes { return onOwnGPUs(boundary) + change.InsideAt(boundary) }
-	needs := g.listNeedsOfPin(pinned, increaseAt(0) > 0)
-	return findLack(pinned, needs, increaseAt).bytes + g.findContextLack(pinned)
+	needs := g.listNeedsOfPin(pinned, g.increaseAt()(0) > 0)
+	return findLack(pinned, needs, g.increaseAt()).bytes + g.findContextLack(pinned)
 }
