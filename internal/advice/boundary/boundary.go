@@ -72,7 +72,7 @@ type Finding struct {
 	// Allowances has the kind of evidence, and the margins whose amounts are known already.
 	Allowances sizing.Evidence
 	// Excess is what the boundary was raised by for runs that took more than others.
-	Excess facts.Peak
+	Excess proto.Bytes
 	// Sized is the cap and the reserve, once the margins have been added.
 	Sized sizing.Result
 	// Peak is PyTorch's reserved peak in a run without a cap, or 0. PeakBasis says how it was found.

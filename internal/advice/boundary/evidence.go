@@ -37,7 +37,7 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		}
 		more := highest - f.Boundary
 		// What high runs have added to the boundary is a part of the noise.
-		if rest := q.Noise() - f.Excess.Bytes; rest > more {
+		if rest := q.Noise() - f.Excess; rest > more {
 			more = rest
 			why = fmt.Sprintf("the job takes up to %s more in some runs than in others", q.Noise())
 		}

@@ -2,8 +2,6 @@ package facts
 
 import (
 	"slices"
-
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // FindFitBefore returns the last finished fit of a group from before a raft index, or nil if it has none that still
@@ -18,12 +16,4 @@ func (r Reader) FindFitBefore(current *Fit, index uint64) *Fit {
 		}
 	}
 	return nil
-}
-
-// HighestCap returns the most that the fit gives any size.
-func (f *Fit) HighestCap() (highest proto.Bytes) {
-	for _, c := range f.Set.Target(proto.TargetCap) {
-		highest = max(highest, c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]))
-	}
-	return highest
 }

@@ -53,7 +53,7 @@ func (g *Group) raiseToGPUs(c proto.Coefficients) (proto.Coefficients, raises.GP
 	}
 	today := g.findContext()
 	added := today.change
-	added.Inside = g.findInside(c)
+	added.Inside = g.growth()
 	added.Outside = 0
 	if c.Target == proto.TargetReserve && formulaset.Context(c) > 0 {
 		c = formulaset.WithContext(c, today.update(formulaset.Context(c)))
@@ -80,28 +80,18 @@ func withMargin(outside proto.Bytes) proto.Bytes {
 	return (outside + sizing.OutsidePyTorch.Fixed()).RoundUp(proto.DefaultStep)
 }
 
-// findInside returns what a piece's largest size needs more inside the allocator than when it was measured.
-func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
-	return g.increaseAt()(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]) - formulaset.Context(c))
-}
-
 // listIncreases returns those that the fit does not include.
 func (g *Group) listIncreases() cover.IncreaseList {
 	situation := g.situation()
 	return situation.IncreasesSince(facts.Lowest(situation.OldestRun(), g.Since()))
 }
 
-// prepareIncrease returns the function that says how much a boundary has grown since it was measured.
-func (g *Group) prepareIncrease() func(boundary proto.Bytes) proto.Bytes {
+// findGrowth returns what every size needs more inside the allocator than when it was measured.
+func (g *Group) findGrowth() proto.Bytes {
 	situation := g.situation()
-	increases := g.listIncreases()
 	claim := situation.Describe(g.Group().Torch)
-	claim.InsideIncrease = 1
-	if coversNoGPU := situation.GPUs.RaiseInside(claim) == 0; coversNoGPU {
-		increases = nil
-	}
-	growthAt := g.fleet.GrowthAt(situation.Knowledge, increases)
-	return func(boundary proto.Bytes) proto.Bytes { return growthAt(boundary).RoundUp(proto.DefaultStep) }
+	claim.InsideIncrease = g.listIncreases().Inside(0)
+	return situation.GPUs.RaiseInside(claim).RoundUp(proto.DefaultStep)
 }
 
 // findContextLack returns by how much a pinned reserve's context must rise, if today's at its own sizes has used up all

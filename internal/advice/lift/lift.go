@@ -34,16 +34,15 @@ type Group struct {
 	ownSizes formulaset.Sizes
 
 	// The rest is worked out when it is first needed.
-	situation  func() parts.Situation
-	sizes      func() formulaset.Sizes
-	checks     func() []*facts.Fact
-	vouched    func() facts.Vouched
-	needs      func() []need
-	increaseAt func() func(boundary proto.Bytes) proto.Bytes
-	takenBack  func() warning.Warning
-	serve      func() formulaset.Set
-
+	situation     func() parts.Situation
+	sizes         func() formulaset.Sizes
+	checks        func() []*facts.Fact
+	vouched       func() facts.Vouched
+	needs         func() []need
+	growth        func() proto.Bytes
 	driverContext func() proto.Bytes
+	takenBack     func() warning.Warning
+	serve         func() formulaset.Set
 }
 
 // Open returns a group as it is served today.
@@ -65,7 +64,7 @@ func (g Group) start() *Group {
 	g.checks = sync.OnceValue(func() []*facts.Fact { return g.situation().Checks() })
 	g.vouched = sync.OnceValue(func() facts.Vouched { return models.Vouch(g.situation().Knowledge, g.checks()) })
 	g.needs = sync.OnceValue(g.listNeeds)
-	g.increaseAt = sync.OnceValue(g.prepareIncrease)
+	g.growth = sync.OnceValue(g.findGrowth)
 	g.takenBack = sync.OnceValue(g.findTakenBack)
 	g.driverContext = sync.OnceValue(g.findDriverContext)
 	g.serve = sync.OnceValue(g.liftAll)
@@ -245,7 +244,7 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	known := g.situation().Knowledge
 	doubts = doubts.With(models.ListHabitWarnings(known).Doubts()...)
 	doubts = doubts.With(models.FindSizeDoubts(known).In(d)...).With(g.doubtBands(d))
-	hasGrown := g.increaseAt()(0) > 0
+	hasGrown := g.growth() > 0
 	if hasGrown || (!g.situation().GPUs.IsZero() && g.findContext().change.IsOutOfDate()) {
 		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0, g.listIncreases().LastGrownRun()))
 	}

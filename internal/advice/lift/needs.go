@@ -6,7 +6,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -29,8 +28,8 @@ type lack struct {
 
 // findLack is the only test for "too low". A piece is too low if it lies below what one of its sizes needs, without any
 // margin. It then lacks all the way up to that size's quota. Of a reserve, the part inside the allocator counts.
-// increaseAt says how much a boundary has grown since the fit.
-func findLack(c proto.Coefficients, needs []need, increaseAt func(proto.Bytes) proto.Bytes) (most lack) {
+// growth is how much each boundary has grown since the fit.
+func findLack(c proto.Coefficients, needs []need, growth proto.Bytes) (most lack) {
 	context := formulaset.Context(c)
 	for _, n := range needs {
 		if !c.Domain.Contains(n.SeqLen, n.Batch) {
@@ -38,7 +37,7 @@ func findLack(c proto.Coefficients, needs []need, increaseAt func(proto.Bytes) p
 		}
 		gives := c.Bytes(n.SeqLen, n.Batch) - context
 		if n.isOfFit {
-			gives -= increaseAt(n.Bytes)
+			gives -= growth
 		}
 		if missing := (n.Cap - gives).RoundUp(proto.MiB); gives < n.Bytes && missing > most.bytes {
 			most = lack{n, missing}
@@ -49,7 +48,7 @@ func findLack(c proto.Coefficients, needs []need, increaseAt func(proto.Bytes) p
 
 // findOwnLack is findLack for one of the fit's own pieces, which is served with the increase.
 func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
-	return findLack(formulaset.Add(c, "slack", float64(g.findInside(c))), needs, g.increaseAt())
+	return findLack(formulaset.Add(c, "slack", float64(g.growth())), needs, g.growth())
 }
 
 // listNeeds returns the needs that may lie above the fit's pieces: those that it has stored, those that runs show, and
@@ -64,9 +63,6 @@ func (g *Group) listNeeds() (needs []need) {
 	known := needs
 	for _, higher := range situation.Higher() {
 		surplus := g.findSurplus(higher.Need, known)
-		if higher.HasResult && parts.ShowsGrowth(surplus, g.listIncreases()) { // the needs around it get that anyway
-			surplus.Bytes -= g.increaseAt()(higher.Expected())
-		}
 		if surplus.Bytes > g.findIncluded(higher) {
 			needs = append(needs, g.spread(surplus.Bytes, higher)...)
 		}
@@ -100,7 +96,7 @@ func (g *Group) findSurplus(known facts.Need, needs []need) facts.Peak {
 	for _, c := range g.Set {
 		if !known.HasResult && c.Target == proto.TargetCap && c.Domain.Contains(known.SeqLen, known.Batch) {
 			others := lists.Keep(needs, func(n need) bool { return !n.isOfHighRun })
-			expected = c.Bytes(known.SeqLen, known.Batch) + g.findInside(c) + g.findOwnLack(c, others).bytes
+			expected = c.Bytes(known.SeqLen, known.Batch) + g.growth() + g.findOwnLack(c, others).bytes
 		}
 	}
 	return known.Surplus(expected)
@@ -181,7 +177,7 @@ func (g *Group) listNeedsOfOldFit(pinned proto.Coefficients) (needs []need) {
 	margin := proto.MiB - 1 // amounts are whole MiB
 	if g.findContextLack(pinned) == 0 {
 		smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - context
-		margin = max(margin, sizing.Script.ShareOf(smallest-g.findInside(pinned)))
+		margin = max(margin, sizing.Script.ShareOf(smallest-g.growth()))
 	}
 	for _, piece := range g.Serve().Target(pinned.Target) {
 		for _, size := range listSharedCorners(pinned.Domain, piece.Domain) {
@@ -209,8 +205,8 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 		return 0
 	}
 	if len(g.Needs()) == 0 {
-		return findLack(pinned, g.listNeedsOfOldFit(pinned), g.increaseAt()).bytes
+		return findLack(pinned, g.listNeedsOfOldFit(pinned), g.growth()).bytes
 	}
-	needs := g.listNeedsOfPin(pinned, g.increaseAt()(0) > 0)
-	return findLack(pinned, needs, g.increaseAt()).bytes + g.findContextLack(pinned)
+	needs := g.listNeedsOfPin(pinned, g.growth() > 0)
+	return findLack(pinned, needs, g.growth()).bytes + g.findContextLack(pinned)
 }

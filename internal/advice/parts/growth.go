@@ -5,7 +5,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // After a job has grown, its new runs lie beside old ones until all are measured again. Read as one job, they show
@@ -45,24 +44,4 @@ func findFirstGrowth(increases cover.IncreaseList) (first uint64) {
 		}
 	}
 	return first
-}
-
-// GrowthAt returns the function that says by how much some increases raise a boundary. They follow the old job's need.
-// A boundary above all of its sizes comes from new runs, and gets no more than the largest size.
-func (f *Fleet) GrowthAt(known *facts.Knowledge, increases cover.IncreaseList) func(proto.Bytes) proto.Bytes {
-	if len(increases) == 0 {
-		return increases.Inside
-	}
-	before := f.FindFitBeforeGrowth(known)
-	if before == nil {
-		return increases.Inside
-	}
-	highest := known.UnderQuotaKind(before.HighestCap(), known.Summary.Outside)
-	return func(boundary proto.Bytes) proto.Bytes { return increases.Inside(min(boundary, highest)) }
-}
-
-// ShowsGrowth reports whether an excess is that of a run after one of some increases, and so is a part of those.
-func ShowsGrowth(excess facts.Peak, increases cover.IncreaseList) bool {
-	grown := findFirstGrowth(increases)
-	return grown > 0 && excess.Index >= grown
 }

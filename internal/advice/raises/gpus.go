@@ -18,35 +18,15 @@ func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
 	cells := listCellsBehind(in, f)
 	claim := describe(in, in.Situation, f)
 	increases := in.IncreasesSince(findOldestRun(in, f))
-	included := findGrowthInExcess(in, f, increases)
-	claim.InsideIncrease = in.Fleet().GrowthAt(in.Knowledge, increases)(f.Boundary - included)
+	claim.InsideIncrease = increases.Inside(0)
 	change := FindGPUChange(in.GPUs, claim, cells, in.Kind)
-	change.isOutdated = change.IsOutOfDate()
-	change.Inside = max(0, change.Inside-included).RoundUp(f.Step)
+	change.Inside = change.Inside.RoundUp(f.Step)
 	change.Outside = change.Outside.RoundUp(f.Step)
 	if change.Inside+change.Outside > 0 {
 		f = add(f, change.Inside, change.Outside, "the increase since these results were measured")
 	}
 	f.Covers = []cover.Part{in.Cover(claim, cells)}
 	return f.Warn(change.Warning(in.Group.Driver, increases))
-}
-
-// FindIncludedGrowth returns the part of a finding's boundary that is there because the job has grown, as far as every
-// outdated formula gets that much.
-func FindIncludedGrowth(in Input, f boundary.Finding) proto.Bytes {
-	increases := in.Fleet().ListIncreases(in.Knowledge)
-	missing := increases.Since(findOldestRun(in, f))
-	included := increases.Inside(0) - missing.Inside(0)
-	return included + min(missing.Inside(0), findGrowthInExcess(in, f, missing))
-}
-
-// findGrowthInExcess returns how much of some increases a finding has got already, for a run that came after them. The
-// part of that excess which has taken the place of the margin for noise does not count again.
-func findGrowthInExcess(in Input, f boundary.Finding, increases cover.IncreaseList) proto.Bytes {
-	if !parts.ShowsGrowth(f.Excess, increases) {
-		return 0
-	}
-	return max(0, f.Excess.Bytes-in.Noise())
 }
 
 // describe returns what package cover needs to know of an answer.

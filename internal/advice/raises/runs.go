@@ -24,7 +24,7 @@ func runs(in Input, f boundary.Finding) boundary.Finding {
 	if raised.Boundary < own.Boundary {
 		return own
 	}
-	raised.Excess.Bytes = min(raised.Excess.Bytes, own.Excess.Bytes+raised.Boundary-own.Boundary)
+	raised.Excess = min(raised.Excess, own.Excess+raised.Boundary-own.Boundary)
 	return raised
 }
 
@@ -32,8 +32,7 @@ func runs(in Input, f boundary.Finding) boundary.Finding {
 func coverRuns(in Input, f boundary.Finding, need facts.Need, excess facts.Peak) boundary.Finding {
 	found := f.Boundary
 	f = raiseTo(f, f.Boundary+excess.Bytes, excess.Run)
-	f.Excess = excess
-	f.Excess.Bytes = f.Boundary - found
+	f.Excess = f.Boundary - found
 	f = coverTensors(in, f, need)
 	return coverFailures(in, f, found)
 }

@@ -42,7 +42,7 @@ func (g Group) QuotaForCheck(size facts.Size) (proto.Bytes, answer.Basis, error)
 	if err != nil {
 		return 0, f.Basis, err
 	}
-	marginForNoise := max(0, g.Noise()-f.Excess.Bytes)
+	marginForNoise := max(0, g.Noise()-f.Excess)
 	withheld := min(g.ShownSpread(), marginForNoise).RoundDown(proto.DefaultStep)
 	return f.Quota - withheld, f.Basis, nil
 }
@@ -62,8 +62,7 @@ func (g Group) Evidence(
 	return g.describe(q, f), g.isReplayed(q, f), work
 }
 
-// EvidenceBeforeGrowth is Evidence for a fit that rests on outdated results. Such a fit is served with the growth on
-// top, so each size gets its quota without the part that new runs have added.
+// EvidenceBeforeGrowth is Evidence for a fit that rests on outdated results.
 func (g Group) EvidenceBeforeGrowth(
 	seqLen, batch int, floor proto.Bytes, screen bool,
 ) (e sizing.Evidence, isReplayed bool, work int64) {
@@ -72,13 +71,12 @@ func (g Group) EvidenceBeforeGrowth(
 	if !before.IsFound() {
 		return g.Evidence(seqLen, batch, floor, screen)
 	}
-	in := raises.Input{Query: q}
-	f, err := raises.Find(in, raises.Scripts)
+	f, err := raises.Find(raises.Input{Query: q}, raises.Scripts)
 	if err != nil {
 		return e, false, work
 	}
 	today := g.describe(q, f)
-	quota := sizing.Size(today, cards.Card{}).Quota - raises.FindIncludedGrowth(in, f)
+	quota := sizing.Size(today, cards.Card{}).Quota
 	e = sizing.Evidence{
 		Boundary:     max(before.Boundary, quota),
 		Kind:         sizing.Bound,

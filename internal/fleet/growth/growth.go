@@ -57,8 +57,7 @@ type jobKey struct {
 	chunkSize          int
 }
 
-// Check returns the increases that must be stored before a result. They are new if the result contradicts earlier
-// runs, and otherwise may correct the amount of the last ones.
+// Check returns the increases that must be stored before a result. There are none unless it contradicts earlier runs.
 func (d *Detector) Check(v registry.View, result proto.Result) registry.Increases {
 	record := v.Records.Get(registry.Key{Origin: result.Origin, Cell: result.CellID})
 	if record == nil || record.Recheck != nil || !isAwaited(record, result) {
@@ -80,7 +79,7 @@ func (d *Detector) Check(v registry.View, result proto.Result) registry.Increase
 	if found := s.job.findContradiction(s); found.bytes > 0 {
 		return s.job.describeIncreases(s, found)
 	}
-	return correctAmounts(v.Inventory.Increases, record, s)
+	return nil
 }
 
 func isAwaited(r *registry.Record, result proto.Result) bool {
