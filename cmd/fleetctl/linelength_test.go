@@ -17,7 +17,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -73,7 +72,7 @@ func odd(check proto.GPUCheck, state proto.AgentState) func(int, *proto.AgentInf
 		a.Check = &own
 		a.State = state
 		if check.SetAside {
-			a.Reason = inventory.SetAsideReason
+			a.Reason = statustext.SetAsideReason
 			a.Cause = proto.StopSetAside
 		}
 	}

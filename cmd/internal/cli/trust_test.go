@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -20,7 +21,7 @@ func TestAScreenSaysOnceThatAJobHasGrown(t *testing.T) {
 	if len(brief) != 2 {
 		t.Fatalf("the screen says %q", brief)
 	}
-	if !strings.Contains(brief[0], wording.RemeasureCommand) || !strings.Contains(brief[1], "2 more") {
+	if !strings.Contains(brief[0], statustext.RemeasureCommand) || !strings.Contains(brief[1], "2 more") {
 		t.Errorf("the screen lacks the cure, or the number of warnings: %q", brief)
 	}
 	trust.Explain = true

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -101,13 +101,13 @@ func rankStep(next health.Next) int {
 func adviseOn(r Reason) (advice, command string) {
 	switch {
 	case r.Next == health.NextRemeasure:
-		return "run", wording.RemeasureCommand
+		return "run", statustext.RemeasureCommand
 	case r.Next == health.NextRepair:
-		return "its runs failed, so repair the job and run", wording.RemeasureCommand + " --again"
+		return "its runs failed, so repair the job and run", statustext.RemeasureCommand + " --again"
 	case r.Next == health.NextAgain:
-		return "its sweep was cancelled, so run", wording.RemeasureCommand + " --again"
+		return "its sweep was cancelled, so run", statustext.RemeasureCommand + " --again"
 	case r.Next == health.NextAgent:
-		return wording.StartAnAgent, wording.ForgetCommand
+		return statustext.StartAnAgent, statustext.ForgetCommand
 	case r.Next == health.NextWait:
 		return waitAdvice, ""
 	case r.hasOddGPU:

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -77,10 +78,10 @@ func TestTheStandingAndTheWarningsNameOneCommand(t *testing.T) {
 		{name: "growth", growth: 100},
 	} {
 		for state, want := range map[proto.AgentState]string{
-			proto.AgentIdle:        wording.RemeasureCommand,
-			proto.AgentOffline:     wording.StartOrForget,
-			proto.AgentDraining:    wording.StartOrForget,
-			proto.AgentQuarantined: wording.StartOrForget,
+			proto.AgentIdle:        statustext.RemeasureCommand,
+			proto.AgentOffline:     statustext.StartOrForget,
+			proto.AgentDraining:    statustext.StartOrForget,
+			proto.AgentQuarantined: statustext.StartOrForget,
 		} {
 			t.Run(c.name+" "+string(state), func(t *testing.T) {
 				expectAdvice(t, newFleet(c, func(a *proto.AgentInfo) { a.State = state }), want)
@@ -109,7 +110,7 @@ func TestTheFindingOfAnUnmeasuredDriverTakesTheStandingsStep(t *testing.T) {
 	f := newFleet(upgrade(), func(a *proto.AgentInfo) { a.State = proto.AgentOffline })
 	next := new(Tracker).Plan(f).NextOn(viewtest.Origin, viewtest.Model, newDriver)
 	found := health.UnmeasuredDriver("", viewtest.Model, newDriver, nil).WithStep(next)
-	if found.Advice != wording.StartOrForget {
+	if found.Advice != statustext.StartOrForget {
 		t.Errorf("the advice is %q", found.Advice)
 	}
 }

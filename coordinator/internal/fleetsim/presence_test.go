@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -50,7 +50,7 @@ func (a *agent) info() proto.AgentInfo {
 	case a.running != nil:
 		i.State, i.Task = proto.AgentBusy, a.running.ID
 	case a.asideUntil > a.now:
-		i.State, i.Reason = proto.AgentWaiting, inventory.SetAsideReason
+		i.State, i.Reason = proto.AgentWaiting, statustext.SetAsideReason
 		i.Cause = proto.StopSetAside
 	}
 	return i

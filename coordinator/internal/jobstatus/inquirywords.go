@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -139,7 +138,7 @@ func (i Inquiry) describeRun() string {
 
 func (i Inquiry) describeStage() (state, advice string) {
 	const (
-		measure = "run " + inventory.RemeasureCommand
+		measure = "run " + statustext.RemeasureCommand
 		renew   = "renew Slurm's tables and pinned formulas"
 	)
 	switch i.Stage {

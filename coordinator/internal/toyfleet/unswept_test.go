@@ -12,7 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -55,13 +55,13 @@ func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T
 			t.Errorf("driver %s has lost its code: %+v", driver, doubts)
 		}
 		for _, message := range doubts.Messages() {
-			if !strings.Contains(message, NextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
+			if !strings.Contains(message, NextDriver) || !strings.HasSuffix(message, statustext.RemeasureCommand) {
 				t.Errorf("driver %s: %s", driver, message)
 			}
 		}
 	}
 	for _, message := range r.pullToyCaps().Warnings().Doubts().Messages() {
-		if !strings.Contains(message, NextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
+		if !strings.Contains(message, NextDriver) || !strings.HasSuffix(message, statustext.RemeasureCommand) {
 			t.Errorf("the formula: %s", message)
 		}
 	}

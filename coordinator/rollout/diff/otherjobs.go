@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 )
@@ -51,7 +50,7 @@ func (r *Report) NoteOtherJobs(names []string) {
 	r.OtherJobs = names
 	section := Section{Title: "Jobs that this rollout has not covered", Lines: []string{
 		"The answers of " + statustext.OneLine(strings.Join(names, ", ")) + " may not hold after it.",
-		"Run " + wording.RemeasureCommand + ". fleetctl cluster status says what each of them lacks.",
+		"Run " + statustext.RemeasureCommand + ". fleetctl cluster status says what each of them lacks.",
 	}}
 	r.Sections = slices.Insert(slices.Clone(r.Sections), 0, section)
 }

@@ -113,10 +113,10 @@ func (g Gaps) With(more Gaps) Gaps {
 
 // Warnings names all the gaps.
 func (g Gaps) Warnings() warning.List {
-	return wording.NotCovered(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)
+	return warnOfGaps(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)
 }
 
 // WarningsInBrief has one sentence for each cause.
 func (g Gaps) WarningsInBrief() warning.List {
-	return wording.NotCoveredInBrief(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)
+	return warnOfGapsInBrief(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)
 }

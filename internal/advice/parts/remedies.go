@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -89,7 +90,7 @@ func (f *Fleet) chooseRemedy(at Place) string {
 	agents = prefer(agents, func(a proto.AgentInfo) bool { return a.Stack.Torch == at.Torch })
 	agents = prefer(agents, func(a proto.AgentInfo) bool { return hasVersion[a.ID] })
 	if !slices.ContainsFunc(agents, jobchange.TakesCells) {
-		return wording.StartOrForget
+		return statustext.StartOrForget
 	}
 	return ""
 }

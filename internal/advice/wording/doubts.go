@@ -9,9 +9,10 @@ package wording
 import (
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func newf(code warning.Code, format string, args ...any) warning.Warning {
@@ -171,7 +172,7 @@ func Extrapolated(seqLen, batch int, fitted proto.Domain) warning.Warning {
 
 // OutOfDate is for results from before a change, for which an amount was added. grown is zero unless a run has shown
 // that the job has grown.
-func OutOfDate(driver string, added proto.Bytes, grown cover.GrownRun) warning.Warning {
+func OutOfDate(driver string, added proto.Bytes, grown registry.GrownRun) warning.Warning {
 	text := "the firmware or software has changed since some of these results were measured under driver " + driver
 	if grown.Task != "" {
 		text = fmt.Sprintf("the job has grown since some of these results were measured, "+
@@ -180,7 +181,7 @@ func OutOfDate(driver string, added proto.Bytes, grown cover.GrownRun) warning.W
 	if added > 0 {
 		text += fmt.Sprintf(", so the amounts include %s for that", added.InMiB())
 	}
-	w := newf(warning.OutOfDate, "%s; measure them again with %s", text, RemeasureCommand)
+	w := newf(warning.OutOfDate, "%s; measure them again with %s", text, statustext.RemeasureCommand)
 	w.Cause = text
 	return w
 }
@@ -230,3 +231,13 @@ func OtherCard(name string) warning.Warning {
 	return newf(warning.OtherCard, "not measured on %s, where kernels and the CUDA context may differ; "+
 		"fleetctl measure checks it there", name)
 }
+
+// UnmeasuredDriver is for a driver that was asked for, and that no GPU has.
+func UnmeasuredDriver(driver string) warning.Warning {
+	const form = "this may not hold under driver %.64s, because the job has not been measured under it; sweep it there"
+	w := warning.New(warning.NotCovered, fmt.Sprintf(form, driver))
+	w.Explains = StandInDriver(driver).Reason
+	return w
+}
+
+func inMiB(amount proto.Bytes) string { return amount.RoundUp(proto.MiB).InMiB() }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -74,7 +75,7 @@ func Restored(hosts []string) warning.Warning {
 	const mostNamed = 3
 	return newf(warning.Restored, "a backup was restored, and nothing has been heard from %s since; a newer driver or "+
 		"firmware there may need more: start the agents or, if a host is gone for good, run %s",
-		lists.JoinFirst(hosts, mostNamed), ForgetCommand)
+		lists.JoinFirst(hosts, mostNamed), statustext.ForgetCommand)
 }
 
 // SeveralVersions is for a job whose hosts differ. whoHasWhich says how.

@@ -4,22 +4,15 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// RemeasureCommand measures the results again that are out of date.
-const RemeasureCommand = "fleetctl matrix submit --remeasure"
-
 // runRemeasure ends a warning about something that today's GPUs have, and that has not been measured.
-const runRemeasure = "run " + RemeasureCommand
+const runRemeasure = "run " + statustext.RemeasureCommand
 
-// The remedies for GPUs on which RemeasureCommand would start nothing.
+// The remedies for GPUs on which measuring again would start nothing.
 const (
-	// StartOrForget is for those whose agents are offline, draining or in quarantine.
-	StartOrForget = StartAnAgent + " " + ForgetCommand
-	StartAnAgent  = "start or free an agent there, or run"
-	ForgetCommand = "fleetctl agents forget HOST"
-
 	// GiveTheJob is for those whose agents do not have the job.
 	GiveTheJob = "no agent there has the job, so give it to one, or " + askForOthers
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/internal/job/reach"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -34,7 +35,7 @@ func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 func LacksSteps() warning.Warning {
 	const cause = "an earlier release measured this job, and did not see whether its inputs reached the swept sizes"
 	w := newf(warning.OutOfDate, "%s; upgrade all coordinators and agents, and then measure it again with %s",
-		cause, RemeasureCommand)
+		cause, statustext.RemeasureCommand)
 	w.Cause = cause
 	return w
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -166,7 +165,7 @@ func adviseOnDifference(a proto.AgentInfo, host string) string {
 	case a.State == proto.AgentOffline:
 		return "start the agent to check again, or run fleetctl agents forget " + host
 	case a.Check.OutOfDate:
-		return "the answers are out of date, so run " + inventory.RemeasureCommand
+		return "the answers are out of date, so run " + statustext.RemeasureCommand
 	case a.Check.OthersAreOffline:
 		return "the others are offline: if they are gone, run fleetctl agents forget HOST"
 	case a.Check.NoMajority:

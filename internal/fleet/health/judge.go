@@ -94,7 +94,7 @@ func SharedStore(fleets []string) []Finding {
 func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
 	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so answers may be too low",
 		driver, gpu, statustext.ListNames(hosts))
-	f := New(DriverUnmeasured, subject, message, "run "+remeasureCommand)
+	f := New(DriverUnmeasured, subject, message, "run "+statustext.RemeasureCommand)
 	return f.WithDetail("One of its agents must be online for that. " +
 		"If those GPUs are gone, remove them with fleetctl agents forget HOST.").Of(len(hosts))
 }

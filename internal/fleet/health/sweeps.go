@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -44,19 +43,18 @@ const (
 	NextOther Next = "other"
 )
 
-const remeasureCommand = wording.RemeasureCommand
-
 // String is the cause, with its remedy unless that is the finding's advice.
 func (r SweepReason) String() string {
 	switch r.Next {
 	case NextWait:
 		return r.Message + "; its runs are under way"
 	case NextAgent:
-		return r.Message + "; " + wording.StartOrForget
+		return r.Message + "; " + statustext.StartOrForget
 	case NextRepair:
-		return r.Message + "; its runs failed there, so repair the job and run " + remeasureCommand + " --again"
+		return r.Message + "; its runs failed there, so repair the job and run " +
+			statustext.RemeasureCommand + " --again"
 	case NextAgain:
-		return r.Message + "; its sweep was cancelled, and " + remeasureCommand + " --again starts another"
+		return r.Message + "; its sweep was cancelled, and " + statustext.RemeasureCommand + " --again starts another"
 	default:
 		return r.Message
 	}
@@ -66,9 +64,9 @@ func (r SweepReason) String() string {
 func (f Finding) WithStep(next Next) Finding {
 	switch next {
 	case NextAgent:
-		f.Advice = wording.StartOrForget
+		f.Advice = statustext.StartOrForget
 	case NextRepair, NextAgain:
-		f.Advice = "run " + remeasureCommand + " --again"
+		f.Advice = "run " + statustext.RemeasureCommand + " --again"
 	default:
 	}
 	return f
@@ -109,7 +107,7 @@ func adviseOn(sweeps []Sweep) string {
 	}
 	switch {
 	case slices.Contains(steps, NextRemeasure):
-		return "run " + remeasureCommand
+		return "run " + statustext.RemeasureCommand
 	case slices.Contains(steps, NextWait):
 		return "wait for their runs"
 	}

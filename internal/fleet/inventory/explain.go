@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -133,11 +133,9 @@ const OthersAreOffline = "Those are offline, so it is not set aside. Forget them
 // on old ones.
 const maxECCShare = 0.13
 
-// RemeasureCommand measures every sweep again whose results are out of date.
-const RemeasureCommand = wording.RemeasureCommand
-
 // remeasureAdvice follows a difference from the run that certified a cell.
-const remeasureAdvice = "The fleet's answers are out of date: run " + RemeasureCommand + " to measure again."
+const remeasureAdvice = "The fleet's answers are out of date: run " + statustext.RemeasureCommand +
+	" to measure again."
 
 // explanation says by how much a GPU differs, the likely cause, and what that means for jobs.
 type explanation struct{ what, cause, effect string }

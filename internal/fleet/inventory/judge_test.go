@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -340,5 +340,6 @@ func TestGrowthThatTheBaselineDoesNotShowIsNamed(t *testing.T) {
 }
 
 func (f *fleet) warnings() []string {
-	return wording.NotCovered(Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps()).Messages()
+	gaps := parts.Gaps{GPUs: Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps()}
+	return gaps.Warnings().Messages()
 }

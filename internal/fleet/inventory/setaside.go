@@ -3,11 +3,9 @@ package inventory
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// SetAsideReason is what an agent announces while it is set aside.
-const SetAsideReason = "its GPU differs from the others of its model, so it runs no cells; see fleetctl agents list"
 
 // SetAsideAdvice says what ends the wait when every online GPU of a model and driver is set aside.
 const SetAsideAdvice = "start the offline agents of this model, or repair these GPUs"
@@ -53,7 +51,7 @@ func (vs Verdicts) SetAside(online []proto.AgentInfo) map[proto.AgentID]proto.Se
 	for _, a := range online {
 		canReplace := func(other proto.AgentInfo) bool { return hasWorkloadsOf(other, a) }
 		if m := vs[a.ID]; m != nil && m.standsBack() && (vs.mustStop(a) || slices.ContainsFunc(others[poolOf(a.Origin, a.Stack)], canReplace)) {
-			out[a.ID] = proto.SetAside{Agent: a.ID, Reason: SetAsideReason, OwnTorch: m.onlyTorch()}
+			out[a.ID] = proto.SetAside{Agent: a.ID, Reason: statustext.SetAsideReason, OwnTorch: m.onlyTorch()}
 		}
 	}
 	return out

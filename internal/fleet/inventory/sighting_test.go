@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -56,8 +56,8 @@ func TestARestartBetweenTwoAuditsIsNoticed(t *testing.T) {
 
 // namedAsDifferent returns the GPUs that answers name because of what a check found.
 func (f *fleet) namedAsDifferent() (ids []proto.AgentID) {
-	for _, gpu := range wording.NotCovered(Describe(f.View).Get(proto.OriginMeasured, "L4",
-		"580").FindCommonGaps()).GPUs() {
+	gaps := parts.Gaps{GPUs: Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps()}
+	for _, gpu := range gaps.Warnings().GPUs() {
 		if gpu.Reason == proto.UncoveredDiffers {
 			ids = append(ids, gpu.Agent)
 		}

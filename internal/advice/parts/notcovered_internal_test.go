@@ -1,4 +1,4 @@
-package wording
+package parts
 
 import (
 	"fmt"
@@ -33,7 +33,7 @@ func TestEachCauseHasItsWarning(t *testing.T) {
 			false),
 	} {
 		gap.Members = []cover.Member{{Host: "node-1"}}
-		got := NotCovered(cover.Gaps{gap}).Messages()
+		got := warnOfGaps(cover.Gaps{gap}).Messages()
 		if len(got) != 1 || !strings.Contains(got[0], "GPU of node-1, "+want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -45,14 +45,14 @@ func TestTheListHasTheGPUsThatWarningsOnlyCount(t *testing.T) {
 	for n := range 300 {
 		gap.Members = append(gap.Members, cover.Member{Host: fmt.Sprintf("node-%03d", n), UUID: fmt.Sprint("GPU-", n)})
 	}
-	warnings := NotCovered(cover.Gaps{gap, gap})
+	warnings := warnOfGaps(cover.Gaps{gap, gap})
 	if list := warnings.GPUs(); len(list) != 300 || list[299].UUID != "GPU-299" {
 		t.Errorf("the list has %d GPUs", len(list))
 	}
 	if last := warnings[len(warnings)-1].Message; !strings.Contains(last, "44 more hosts") {
 		t.Errorf("the last warning is %q", last)
 	}
-	if brief := NotCoveredInBrief(cover.Gaps{gap}); len(brief) != 1 {
+	if brief := warnOfGapsInBrief(cover.Gaps{gap}); len(brief) != 1 {
 		t.Errorf("in brief, there are %d warnings", len(brief))
 	}
 }

@@ -1,4 +1,4 @@
-package wording
+package parts
 
 import (
 	"cmp"
@@ -9,7 +9,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,8 +22,8 @@ const (
 	mostNamesLength = 120
 )
 
-// NotCovered names the GPUs that an answer does not cover, with each cause and its remedy.
-func NotCovered(gaps cover.Gaps) (warnings warning.List) {
+// warnOfGaps names the GPUs that an answer does not cover, with each cause and its remedy.
+func warnOfGaps(gaps cover.Gaps) (warnings warning.List) {
 	for _, c := range groupByCause(gaps) {
 		for i, hosts := range splitHosts(c.listHosts()) {
 			w := warnOfHosts(hosts, c.text)
@@ -35,8 +37,8 @@ func NotCovered(gaps cover.Gaps) (warnings warning.List) {
 	return warnings
 }
 
-// NotCoveredInBrief is NotCovered with one sentence for each cause. Every piece of a formula repeats it.
-func NotCoveredInBrief(gaps cover.Gaps) (warnings warning.List) {
+// warnOfGapsInBrief is warnOfGaps with one sentence for each cause. Every piece of a formula repeats it.
+func warnOfGapsInBrief(gaps cover.Gaps) (warnings warning.List) {
 	for _, c := range groupByCause(gaps) {
 		all := c.listHosts()
 		hosts := splitHosts(all)[0]
@@ -48,14 +50,6 @@ func NotCoveredInBrief(gaps cover.Gaps) (warnings warning.List) {
 		warnings = append(warnings, w)
 	}
 	return warnings
-}
-
-// UnmeasuredDriver is for a driver that was asked for, and that no GPU has.
-func UnmeasuredDriver(driver string) warning.Warning {
-	const form = "this may not hold under driver %.64s, because the job has not been measured under it; sweep it there"
-	w := warning.New(warning.NotCovered, fmt.Sprintf(form, driver))
-	w.Explains = StandInDriver(driver).Reason
-	return w
 }
 
 // cause is one reason why some GPUs are not covered.
@@ -72,7 +66,7 @@ func groupByCause(gaps cover.Gaps) (causes []cause) {
 	for _, gap := range gaps {
 		text := explainGap(gap)
 		if gap.Reason == proto.UncoveredDriver {
-			explains[text] = WithRemedy(StandInDriver(gap.Driver), gap.Remedy).Reason
+			explains[text] = wording.WithRemedy(wording.StandInDriver(gap.Driver), gap.Remedy).Reason
 		}
 		for _, member := range gap.Members {
 			gpu := proto.UncoveredGPU{Host: member.Host, UUID: member.UUID, Agent: member.Agent, Reason: gap.Reason}
@@ -123,7 +117,7 @@ const (
 
 // explainGap returns the end of a sentence that begins with the hosts.
 func explainGap(gap cover.Gap) string {
-	remedy := cmp.Or(gap.Remedy, runRemeasure)
+	remedy := cmp.Or(gap.Remedy, "run "+statustext.RemeasureCommand)
 	switch gap.Reason {
 	case proto.UncoveredDiffers:
 		return explainDifferences(gap)
