@@ -24,34 +24,23 @@ linters:
     # Within one list, no prefix may contain another: depguard would check only the longer one.
     depguard:
       rules:
-        # The compiler keeps the folders named internal apart (docs/design.md). These rules add what it cannot see.
-        shared:
-          files: ["${base-path}/{allocator,deploy,fit,internal,matrix,proto,queue,storage}/**", "!${base-path}/internal/test/**", "!$test"]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/agent, desc: &shared shared code imports no service}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: *shared}
+        # The table of layers is a test (internal/test/lint/layers_test.go). These rules add to it.
         services:
           files: ["${base-path}/{agent,coordinator}/**", "!$test"]
           deny:
             - {pkg: github.com/oomfleet/oomfleet/internal/bundled/, desc: &wiring only cmd connects things; declare an interface}
-            - {pkg: github.com/oomfleet/oomfleet/queue/natsq, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/queue/natsq, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/storage/raftnode, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/storage/trace/dir, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/storage/trace/s3x, desc: *wiring}
-        agent:
-          files: ["${base-path}/agent/**", "!$test"]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: the agent talks to the coordinator through the queue}
-        fleet:
-          files: [$all, "!${base-path}/cmd/fleetctl/*.go", "!${base-path}/cmd/internal/tools/**"]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/tools, desc: the fleet imports no side tool}
         pure:
           files:
-            - "${base-path}/{proto,allocator,fit,matrix,storage/registry,storage/trace/snapshot}/**"
+            - "${base-path}/{proto,matrix,storage/registry,storage/trace/snapshot}/**"
             - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
             - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/envelope,internal/largest,internal/remedy}/*.go"
-            - "${base-path}/internal/{advice,fleet/growth,fleet/inventory,job/jumpmap,job/memorymodel,job/memprofile,job/reach,job/recording}/**"
+            - "${base-path}/coordinator/{internal/advice,internal/growth,internal/inventory,tools}/**"
+            - "${base-path}/internal/{answers,memory,job/memorymodel,job/reach,job/recording}/**"
+            - "${base-path}/internal/tools/{lengthfile,memprofile,runtable,timeline}/**"
             - "!$test"
           deny:
             - {pkg: context, desc: &io "a pure package does no I/O; take the data as an argument"}
@@ -64,10 +53,10 @@ linters:
         # Package facts reads the registry, and builtin makes one. The two other files hand on a view and name stored values.
         advice:
           files:
-            - "${base-path}/internal/advice/**"
-            - "!${base-path}/internal/advice/{facts,builtin}/*.go"
-            - "!${base-path}/internal/advice/{recommend/index,cover/stored}.go"
-            - "!${base-path}/internal/advice/recommend/*_test.go" # they test the whole path
+            - "${base-path}/coordinator/internal/advice/**"
+            - "!${base-path}/coordinator/internal/advice/{facts,builtin}/*.go"
+            - "!${base-path}/coordinator/internal/advice/{recommend/index,cover/stored}.go"
+            - "!${base-path}/coordinator/internal/advice/recommend/*_test.go" # they test the whole path
           deny:
             - {pkg: github.com/oomfleet/oomfleet/storage/registry, desc: the steps after facts take plain values; add what you need to package facts}
         product:
@@ -84,8 +73,8 @@ linters:
         libraries:
           files:
             - $all
-            - "!${base-path}/{agent/gpu,coordinator/api,fit,queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
-            - "!${base-path}/internal/{base/atomicfile,base/table,bundled/natsserver,bundled/s3server}/*.go"
+            - "!${base-path}/{agent/gpu,coordinator/api,internal/memory/fit,internal/queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
+            - "!${base-path}/internal/{base/atomicfile,tools/table,bundled/natsserver,bundled/s3server}/*.go"
             - "!${base-path}/{cmd/internal/check,internal/security/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
             - "!$test"
           deny:
@@ -96,11 +85,11 @@ linters:
             - {pkg: github.com/landlock-lsm/, desc: use internal/security/sandbox}
             - {pkg: github.com/minio/, desc: use storage/trace/s3x}
             - {pkg: github.com/nats-io/nats-server, desc: use internal/bundled/natsserver}
-            - {pkg: github.com/nats-io/nats.go, desc: use queue/natsq}
+            - {pkg: github.com/nats-io/nats.go, desc: use internal/queue/natsq}
             - {pkg: github.com/parquet-go/, desc: use storage/trace}
             - {pkg: github.com/versity/, desc: use internal/bundled/s3server}
-            - {pkg: github.com/xuri/excelize, desc: use internal/base/table}
-            - {pkg: gonum.org/, desc: use fit}
+            - {pkg: github.com/xuri/excelize, desc: use internal/tools/table}
+            - {pkg: gonum.org/, desc: use internal/memory/fit}
         everywhere:
           files: [$all]
           deny:
@@ -148,7 +137,7 @@ linters:
       - {linters: [forbidigo], path: '_test\.go$|test/|^cmd/internal/check/|/(fleetsim|fleetbench)/', text: 'context\.|fmt\.Print|a pure package'}
       - {linters: [forbidigo], path: ^cmd/(fleetctl|oomfleet-s3)/, text: 'context\.'}
       - linters: [forbidigo]
-        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|internal/(envelope|largest|remedy))|internal/(advice|fleet/(growth|inventory))|internal/job/(jumpmap|memorymodel|memprofile|recording))/
+        path-except: ^(proto|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|tools|internal/(advice|envelope|growth|inventory|largest|remedy))|internal/(answers|memory|job/(memorymodel|reach|recording)|tools/(lengthfile|memprofile|runtable|timeline)))/
         text: a pure package
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 
@@ -173,4 +162,4 @@ linters:
       - {linters: [staticcheck], path: ^coordinator/(plan/lesson|window_test)\.go, text: SA4006}
       - {linters: [staticcheck], path: ^cmd/internal/devfleet/failover_test\.go, text: SA1026}
       - {linters: [staticcheck], path: ^storage/trace/s3x/stall_internal_test\.go, text: ST1008}
-      - {linters: [unused], path: ^(fit/compare|cmd/internal/devfleet/world)_test\.go, text: rounding|logged}
+      - {linters: [unused], path: ^(internal/memory/fit/compare|cmd/internal/devfleet/world)_test\.go, text: rounding|logged}

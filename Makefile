@@ -57,7 +57,7 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
-SLOWEST := ./storage/raftnode ./coordinator/internal/toyfleet ./cmd/fleetctl ./queue/natsq ./coordinator/api \
+SLOWEST := ./storage/raftnode ./coordinator/internal/toyfleet ./cmd/fleetctl ./internal/queue/natsq ./coordinator/api \
 	./cmd/internal/devfleet ./coordinator/internal/oracle ./coordinator/internal/histories
 test: ## the quick tests, with one whole fleet; no GPU, no Docker
 	. .ci/env; go test -vet=off $(TESTFLAGS) $(SLOWEST) ./...
@@ -144,11 +144,11 @@ card-margins: ## derive each card's margin for the built-in workloads from dry r
 
 builtin-record: ## record and time the built-in workloads on this machine's GPU (an H200), and rebuild their models
 	rm -rf bin/builtin-runs
-	PYTHONPATH=agent/runner $(PYTHON) -B internal/advice/workloads/generate/record.py bin/builtin-runs
-	python3 -B internal/advice/workloads/generate/derive.py bin/builtin-runs
+	PYTHONPATH=agent/runner $(PYTHON) -B internal/memory/workloads/generate/record.py bin/builtin-runs
+	python3 -B internal/memory/workloads/generate/derive.py bin/builtin-runs
 
 builtin-models: ## rebuild the built-in memory and time models from the committed recordings; needs no GPU
-	python3 -B internal/advice/workloads/generate/derive.py
+	python3 -B internal/memory/workloads/generate/derive.py
 
 gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch and transformers
 	@$(PYTHON) -c 'import torch; raise SystemExit(not torch.cuda.is_available())' \

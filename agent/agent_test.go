@@ -15,9 +15,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent"
 	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/internal/test/memq"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 func TestProbe(t *testing.T) {

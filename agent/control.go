@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // errCancelled is the cause with which a run ends whose task nobody wants any

@@ -10,8 +10,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
 	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/base/silence"
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent"
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

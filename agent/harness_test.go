@@ -18,10 +18,10 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent"
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/internal/test/memq"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/dir"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/queue"
+	"github.com/oomfleet/oomfleet/internal/queue"
 )
 
 // errLeaseLapsed is returned for a task that is not given back, because it may not be this agent's any more.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Run works until ctx ends; then the run in progress is ended and its task

@@ -3,7 +3,7 @@ package agent
 import (
 	"cmp"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/internal/status/failure"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent"
 	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/internal/test/memq"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // TestProberFails: nothing was learnt, the registry is told so, and the agent

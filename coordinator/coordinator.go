@@ -10,7 +10,7 @@
 //	quota     answers how much memory a run needs
 //	api       is what people and programs ask
 //
-// The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as internal/fleet/inventory decides.
+// The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as coordinator/internal/inventory decides.
 // It follows the jobs' files and packages too (jobs.go, spotchecks.go), as the packages jobchange and jobstatus decide.
 //
 // Beside the loop are the entry points for people: Submit, Cancel, Repeat, Dismiss, Import, Retract,
@@ -35,15 +35,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oomfleet/oomfleet/coordinator/dispatch"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/base/validate"
-	"github.com/oomfleet/oomfleet/internal/fleet/metric"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
+	"github.com/oomfleet/oomfleet/internal/queue"
+	"github.com/oomfleet/oomfleet/internal/status/metric"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

@@ -9,9 +9,9 @@ import (
 	"unicode"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -147,7 +147,7 @@ func refuseImport(c proto.Coefficients) string {
 			c.Terms[0].Name = "weights"
 		}
 	}
-	if _, err := facts.CurveOf(c); err != nil {
+	if _, err := formulaset.CurveOf(c); err != nil {
 		return "they " + err.Error()
 	}
 	return ""

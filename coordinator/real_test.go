@@ -10,9 +10,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
+	"github.com/oomfleet/oomfleet/internal/queue"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
-	"github.com/oomfleet/oomfleet/queue/natsq"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // refusals are an error that is given out while on, and how often it was.

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
-	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/internal/queue"
+	"github.com/oomfleet/oomfleet/internal/status/statustext"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

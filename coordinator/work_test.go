@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // knownVariables returns variables that people set to change a job's memory, and real ones that resemble them.

@@ -6,8 +6,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
 )
 
 // deviceName matches how PyTorch, CUDA_VISIBLE_DEVICES and Linux name one device of a host.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // allocatorSettings checks the text of an allocator variable as far as a runner

@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/commandline"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // markPools gives the events of a trace their private pools.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // TestPoolsReachTheTrace, from the Python runner: one pool is known by its segment, one

@@ -4,7 +4,7 @@
 // the model of the caching allocator. Between the recorded lengths it plays the
 // allocation programs that the recordings give (programs/), whose sizes are
 // exact; all other cells, and ESMFold2, come from the built-in memory models
-// (internal/advice/workloads). It refuses to invent: a parameter or a
+// (internal/memory/workloads). It refuses to invent: a parameter or a
 // variable whose effect was not recorded is answered as unsupported, never
 // estimated. Its hello says simulated, so that nothing of it can be taken for a
 // measurement.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write programs/esmfold.json from the recordings")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/coordinator/tools/foldplan"
 )
 
 func TestPlan(t *testing.T) {

@@ -64,7 +64,7 @@ func TestProgramRefusesWhatItCannotKnow(t *testing.T) {
 	if _, stderr, code := fleetctl(t, build...); code != 0 {
 		t.Fatal(stderr)
 	}
-	other, scaling := "../../allocator/testdata/other/", "../../allocator/testdata/scaling/"
+	other, scaling := "../../internal/memory/allocator/testdata/other/", "../../internal/memory/allocator/testdata/scaling/"
 	for name, c := range map[string]struct {
 		args []string
 		says string

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAModelOfSmallBatchesPredictsALargeOne(t *testing.T) {
-	const recordings = "../../allocator/testdata/scaling/gpt2-"
+	const recordings = "../../internal/memory/allocator/testdata/scaling/gpt2-"
 	model := filepath.Join(t.TempDir(), "train.program")
 	_, errs, code := fleetctl(t, "program", "build", recordings+"2.parquet", recordings+"4.parquet",
 		recordings+"6.parquet", "--batch", "2,4,6", "-o", model)

@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 
-const linesData = "../../internal/job/memprofile/testdata/"
+const linesData = "../../internal/tools/memprofile/testdata/"
 
 func TestFromARecordingToItsLines(t *testing.T) {
 	const gpt2 = "../../storage/trace/snapshot/testdata/gpt2-256"

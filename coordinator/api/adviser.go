@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
-	"github.com/oomfleet/oomfleet/internal/advice/trust"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/trust"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 func TestASlowPlanDoesNotHoldUpTheOtherFindings(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 )
 
 // silentFor is how long the search for a fresh answer leaves out a coordinator that kept it waiting in vain.

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/trust"
+	"github.com/oomfleet/oomfleet/internal/answers/trust"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -93,7 +93,7 @@ func (c *cluster) may(method, url string, token secret.Text) bool {
 func TestDocumentListsCodes(t *testing.T) {
 	text := apiDocument(t)
 	n := 0
-	for file, pattern := range map[string]string{"errors.go": `Code\w+\s+= "(\w+)"`, "../../internal/advice/answer/question.go": `Code = "(\w+)"`} {
+	for file, pattern := range map[string]string{"errors.go": `Code\w+\s+= "(\w+)"`, "../../internal/answers/answer/question.go": `Code = "(\w+)"`} {
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -7,9 +7,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

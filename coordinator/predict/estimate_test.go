@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -16,7 +16,7 @@ import (
 func TestCommandIsEstimatedFromBatches(t *testing.T) {
 	var runs []memorymodel.Recording
 	for _, batch := range []int{16, 24, 32, 1000} {
-		rec, err := trace.Open(fmt.Sprintf("../../allocator/testdata/scaling/resnet18amp-%d.parquet", batch), trace.MostUsed)
+		rec, err := trace.Open(fmt.Sprintf("../../internal/memory/allocator/testdata/scaling/resnet18amp-%d.parquet", batch), trace.MostUsed)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,7 @@ package predict
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/status/metric"
 )
 
 // What became of a replay, a build and a fit: the values of their labels.

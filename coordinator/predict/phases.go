@@ -5,14 +5,14 @@ import (
 	"math"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

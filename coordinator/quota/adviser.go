@@ -1,7 +1,7 @@
 // Package quota answers "how much GPU memory does this job need?" from a fleet's registry or from the built-in
 // measurements. Each answer names its evidence and its margins. The package reads no clock and no file.
 //
-// It is the public face of internal/advice. There, boundary finds what a size needs, raises adds what has been seen
+// It is the public face of coordinator/internal/advice. There, boundary finds what a size needs, raises adds what has been seen
 // since, sizing adds the margins, and answer defines the documents. In coordinator/internal, largest searches for the
 // largest size and remedy suggests changes.
 //
@@ -13,12 +13,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/coordinator/internal/remedy"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/lift"
-	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
-	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

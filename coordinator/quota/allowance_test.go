@@ -3,11 +3,11 @@ package quota_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -3,7 +3,7 @@ package quota_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 )
 

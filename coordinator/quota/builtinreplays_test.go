@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 )
 
 // The leader's loop and each pull of a formula ask without a library, and often the same questions.

@@ -6,7 +6,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 )
 
 var lower = flag.Bool("lower", false, "with -v, print how many nights fail under lower quotas")

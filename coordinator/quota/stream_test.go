@@ -6,10 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advicetest"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/test/quotatest"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,7 +20,7 @@ func carried(t *testing.T) (quota.Adviser, *allocator.Family) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	view, err := quotatest.OpenBuiltIn(text)
+	view, err := advicetest.OpenBuiltIn(text)
 	family := &allocator.Family{}
 	if err != nil || family.UnmarshalJSON(text) != nil {
 		t.Fatal("the carried numbers cannot be read:", err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 )
 
 // Results take the same memory in any order, so they get no allowance for other orders.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

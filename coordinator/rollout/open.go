@@ -9,7 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/status/metric"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

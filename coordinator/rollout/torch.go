@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

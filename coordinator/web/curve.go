@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/allocator/timeline"
-	"github.com/oomfleet/oomfleet/internal/job/memprofile"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/tools/memprofile"
+	"github.com/oomfleet/oomfleet/internal/tools/timeline"
 )
 
 // fineColumns is how many values the curve of allocated memory has at most, so that

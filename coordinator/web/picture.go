@@ -7,11 +7,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/allocator/timeline"
-	"github.com/oomfleet/oomfleet/internal/advice/replay"
-	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/replay"
+	"github.com/oomfleet/oomfleet/internal/tools/memprofile"
+	"github.com/oomfleet/oomfleet/internal/tools/timeline"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/coordinator/tools/foldplan"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
-	tablefile "github.com/oomfleet/oomfleet/internal/base/table"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	tablefile "github.com/oomfleet/oomfleet/internal/tools/table"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/coordinator/tools/foldplan"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -17,7 +18,7 @@ import (
 
 // carried asks the measurements that come with the program.
 func carried() (*api.Client, error) {
-	view, err := quotatest.OpenBuiltIn(sim.ProgramText())
+	view, err := advicetest.OpenBuiltIn(sim.ProgramText())
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // policy lets a page load its own style, script and pictures, and nothing else.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	variants "github.com/oomfleet/oomfleet/internal/advice/variant"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
+	variants "github.com/oomfleet/oomfleet/internal/memory/variant"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -1,4 +1,4 @@
--- Reads the files that `fleetctl slurm table` wrote. internal/advice/jobspec describes them.
+-- Reads the files that `fleetctl slurm table` wrote. internal/answers/jobspec describes them.
 local import = ...
 local common = import("common")
 local given, read_file, skip, split = common.given, common.read_file, common.skip, common.split

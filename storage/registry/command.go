@@ -1,7 +1,7 @@
 package registry
 
 import (
-	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
+	"github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
+	"github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
+	"github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
+	"github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

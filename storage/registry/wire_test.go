@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
+	"github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 	"github.com/oomfleet/oomfleet/internal/test/wiretest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

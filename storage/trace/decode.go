@@ -10,8 +10,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/base/prose"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // MaxFileSize is the largest trace file that is read, in bytes.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 	"github.com/parquet-go/parquet-go"
 )

@@ -3,7 +3,7 @@ package trace
 import (
 	"errors"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/internal/status/failure"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

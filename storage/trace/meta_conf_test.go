@@ -3,7 +3,7 @@ package trace
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 func TestTheExpandableSegmentsEntryOverridesTheText(t *testing.T) {

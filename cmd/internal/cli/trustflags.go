@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/trust"
+	"github.com/oomfleet/oomfleet/internal/answers/trust"
 )
 
 // TrustFlags gives --allow-untrusted and --production to a command that asks for a quota or a formula. Client and

@@ -18,8 +18,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 
 // TestAgentPausedPastItsLease: an agent is stopped in the middle of a run, its

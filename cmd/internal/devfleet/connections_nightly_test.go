@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // TestEachBrokenConnection logs how long each case takes to heal. Run it with -v to see that.

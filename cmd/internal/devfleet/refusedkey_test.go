@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // Fault: NATS and S3 refuse the keys of a coordinator that restarts. Then: it answers, and has a finding for each.

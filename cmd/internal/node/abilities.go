@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/queue"
-	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/queue"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 )
 
 // The services that a leader needs, as coordinators name them to each other.

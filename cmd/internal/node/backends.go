@@ -11,9 +11,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/queue"
-	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/queue"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

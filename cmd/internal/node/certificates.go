@@ -14,8 +14,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // The sections of the configuration that name certificate files.

@@ -14,8 +14,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/status/health"
+	"github.com/oomfleet/oomfleet/internal/status/metric"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
 

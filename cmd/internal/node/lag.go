@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // newLagCheck reports the coordinators that answer the leader but do not catch up with it.

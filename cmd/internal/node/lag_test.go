@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 func TestLaggingCoordinatorIsAFinding(t *testing.T) {

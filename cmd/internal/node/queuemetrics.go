@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/metric"
-	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/status/metric"
 )
 
 // scrapeLimit bounds what a scrape waits for the queue's server.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 )
 
 // TestQueueMetrics: six numbers, the bound of unacked tasks among them; without an

@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/oomfleet/oomfleet/queue"
-	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/queue"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
-	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 
 // Validity is how long the machines' certificates are good for; their authority

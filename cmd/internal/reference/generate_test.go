@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/answers/warning"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated tables in docs/reference, and the copies in pages")

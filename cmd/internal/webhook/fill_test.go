@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 

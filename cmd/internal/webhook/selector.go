@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
 )
 
 // maxCards bounds the questions that one pod causes.

@@ -19,7 +19,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 )
 
 // maxReview is above the 3 MiB that an API server takes for an object.

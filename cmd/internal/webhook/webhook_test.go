@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -3,7 +3,7 @@ package envelope
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 )
 
 const (

@@ -3,9 +3,9 @@ package envelope
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

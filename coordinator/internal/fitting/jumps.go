@@ -3,12 +3,12 @@ package fitting
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/checkruns"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
-	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
+	"github.com/oomfleet/oomfleet/internal/memory/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -3,7 +3,7 @@ package fitting
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 )
 
 // BenchmarkQuestions compares the slowest questions with the other build, and replays their

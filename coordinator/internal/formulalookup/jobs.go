@@ -1,15 +1,15 @@
 package formulalookup
 
 import (
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/lift"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
-	"github.com/oomfleet/oomfleet/internal/advice/variant"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
+	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/variant"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // checkBackup reports a backup that is overdue. An empty registry needs none.

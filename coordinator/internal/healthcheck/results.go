@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
+	"github.com/oomfleet/oomfleet/internal/status/health"
+	"github.com/oomfleet/oomfleet/internal/status/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

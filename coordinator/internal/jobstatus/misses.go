@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

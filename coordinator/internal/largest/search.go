@@ -8,12 +8,12 @@ import (
 	"cmp"
 	"sort"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/esmfold"
+	"github.com/oomfleet/oomfleet/internal/answers/warning"
+	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

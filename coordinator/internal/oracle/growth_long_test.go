@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/largest"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

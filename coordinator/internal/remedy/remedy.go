@@ -8,10 +8,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/esmfold"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

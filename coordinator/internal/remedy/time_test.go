@@ -3,8 +3,8 @@ package remedy
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/esmfold"
 )
 
 func TestTimeRatioComparesTheSameInputs(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/lift"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

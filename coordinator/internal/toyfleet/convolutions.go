@@ -3,7 +3,7 @@ package toyfleet
 import (
 	"math/rand/v2"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

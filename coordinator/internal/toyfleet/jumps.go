@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/memory/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

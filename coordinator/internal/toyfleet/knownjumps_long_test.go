@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -26,7 +26,7 @@ var plantedFaults = []struct {
 	file, old, wrong string
 }{
 	{
-		1, "a quota ignores the other runs of its size", "internal/advice/raises/runs.go",
+		1, "a quota ignores the other runs of its size", "coordinator/internal/advice/raises/runs.go",
 		"need := in.NeedAt(in.Size)", "need := facts.Need{}",
 	},
 	{
@@ -34,23 +34,23 @@ var plantedFaults = []struct {
 		"return c.CancelSweep != nil || c.Settle != nil", "return c.Settle != nil",
 	},
 	{
-		3, "a piece that is too low is served as it is", "internal/advice/lift/lift.go",
+		3, "a piece that is too low is served as it is", "coordinator/internal/advice/lift/lift.go",
 		"found.bytes > 0 {", "found.bytes < 0 {",
 	},
 	{
-		4, "an excess spreads only along the lengths", "internal/advice/raises/runs.go",
+		4, "an excess spreads only along the lengths", "coordinator/internal/advice/raises/runs.go",
 		"range q.HigherAround(q.Size) {", "range q.HigherAround(q.Size) {\nif higher.Batch != q.Batch {\ncontinue\n}",
 	},
 	{
-		5, "a hole takes the sizes between runs", "internal/advice/facts/holes.go",
+		5, "a hole takes the sizes between runs", "coordinator/internal/advice/facts/holes.go",
 		".Without(k.listFittingBeside(misfit.Size)...)", "",
 	},
 	{
-		6, "a formula for all drivers is that of one", "internal/advice/lift/merge.go",
+		6, "a formula for all drivers is that of one", "coordinator/internal/advice/lift/merge.go",
 		"c = formulaset.Raise(c, g.Serve().Target(c.Target))", "_ = g",
 	},
 	{
-		7, "every size is trusted", "internal/advice/models/checks.go",
+		7, "every size is trusted", "coordinator/internal/advice/models/checks.go",
 		"if !vouched.Covers(d) {", "if false {",
 	},
 	{
@@ -61,7 +61,7 @@ var plantedFaults = []struct {
 			"c.Terms = formulaset.Raise(c, formulaset.Set(served.Models).Target(c.Target)).Terms\n}",
 	},
 	{
-		9, "a pin is too low below the newest formula", "internal/advice/lift/needs.go",
+		9, "a pin is too low below the newest formula", "coordinator/internal/advice/lift/needs.go",
 		"needs := g.listNeedsOfPin(",
 		"if true {\nreturn formulaset.Lack(pinned, g.Serve())\n}\nneeds := g.listNeedsOfPin(",
 	},
@@ -105,7 +105,7 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 			"if cmd.WithLaterRuns {\n\t\tm.takeBackLaterRunsLocked", "if false {\nm.takeBackLaterRunsLocked",
 		},
 		{
-			"no driver means all", "internal/advice/parts/match.go",
+			"no driver means all", "coordinator/internal/advice/parts/match.go",
 			`if q.Driver == "" && hasDriver(tables[0]) {`, "if m.NamesSeveralDrivers && hasDriver(tables[0]) {",
 		},
 	} {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 func (r *Rig) Publish(_ context.Context, tasks []proto.Task) (int, error) {

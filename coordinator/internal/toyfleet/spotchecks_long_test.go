@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	settings "github.com/oomfleet/oomfleet/internal/fleet/comparison"
+	settings "github.com/oomfleet/oomfleet/internal/job/comparison"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

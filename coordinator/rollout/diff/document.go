@@ -3,7 +3,7 @@ package diff
 import (
 	"math"
 
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/internal/status/statustext"
 )
 
 // The sentences with which a conclusion gives the all-clear.

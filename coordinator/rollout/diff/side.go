@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

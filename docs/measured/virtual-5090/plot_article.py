@@ -8,7 +8,7 @@ import matplotlib.pyplot as plt
 from matplotlib.axes import Axes
 
 HERE = Path(__file__).resolve().parent
-TABLE = HERE.parents[2] / "fit/testdata/article_rtx5090.csv"
+TABLE = HERE.parents[2] / "internal/memory/fit/testdata/article_rtx5090.csv"
 GIB = 1 << 30
 OURS = "tab:blue"
 THEIRS = "tab:orange"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // Recording holds the allocations of a run without a memory limit, and the rules by which its PyTorch version chooses

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -173,7 +173,7 @@ func TestRecordedBatchesOfRealJobs(t *testing.T) {
 	for name, batches := range map[string][]int{"lstm": {8, 16, 24, 700}, "resnet18amp": {16, 24, 32, 1000}} {
 		var all []Recording
 		for _, batch := range batches {
-			events := readEvents(t, fmt.Sprintf("../../../allocator/testdata/scaling/%s-%d.parquet", name, batch))
+			events := readEvents(t, fmt.Sprintf("../../memory/allocator/testdata/scaling/%s-%d.parquet", name, batch))
 			all = append(all, Recording{Recording: allocator.Recording{SeqLen: NoLength, Batch: batch, Events: events}})
 		}
 		m, _ := mustBuild(t, all)

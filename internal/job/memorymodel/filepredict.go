@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

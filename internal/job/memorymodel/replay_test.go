@@ -3,8 +3,8 @@ package memorymodel
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
@@ -179,7 +179,7 @@ func TestLayersAreNoSteps(t *testing.T) {
 }
 
 func TestOneOptimizerStepIsNotEnough(t *testing.T) {
-	rec := read(t, "../memprofile/testdata/train-same.pickle.gz")
+	rec := read(t, "../../tools/memprofile/testdata/train-same.pickle.gz")
 	whole, end := analyze(t, rec), 0
 	for i, e := range rec.Events {
 		if e.Action == allocator.Alloc && slices.ContainsFunc(rec.SiteAt(i).Frames(), createsOptimizerState) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 func repeatLength(length, steps int) []int { return slices.Repeat([]int{length}, steps) }

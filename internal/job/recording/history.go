@@ -1,6 +1,6 @@
 package recording
 
-import "github.com/oomfleet/oomfleet/allocator"
+import "github.com/oomfleet/oomfleet/internal/memory/allocator"
 
 const never = -1 // the partner of a block that is not freed
 

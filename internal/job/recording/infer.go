@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // inferSettings looks for settings under which the model reproduces a recording that

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // TestBoundaryBeyondTheCard: where the card of the recording is too small, the

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 const (

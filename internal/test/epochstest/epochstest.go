@@ -4,7 +4,7 @@
 // Start reading at Script, then Script.Events.
 package epochstest
 
-import "github.com/oomfleet/oomfleet/allocator"
+import "github.com/oomfleet/oomfleet/internal/memory/allocator"
 
 const (
 	layers = 3

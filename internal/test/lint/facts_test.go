@@ -12,10 +12,10 @@ import (
 func TestOnlyPackageFactsReadsRuns(t *testing.T) {
 	readsRuns := regexp.MustCompile(`registry\.(Record|Records|Run|CountedRun)\b|\.Records\b|\.RecordOf\(`)
 	// Package builtin writes the records of the built-in data.
-	exempt := []string{"internal/advice/facts", "internal/advice/builtin"}
+	exempt := []string{"coordinator/internal/advice/facts", "coordinator/internal/advice/builtin"}
 	checked := 0
 	for file, text := range load(t).product() {
-		if !strings.HasPrefix(file, "internal/advice/") || slices.Contains(exempt, path.Dir(file)) {
+		if !strings.HasPrefix(file, "coordinator/internal/advice/") || slices.Contains(exempt, path.Dir(file)) {
 			continue
 		}
 		checked++
@@ -32,11 +32,11 @@ func TestOnlyPackageFactsReadsRuns(t *testing.T) {
 // the view in a facts.Reader, which needs no import.
 func TestTheStepsAfterFactsReadNoView(t *testing.T) {
 	readsView := regexp.MustCompile(`\.View\b`)
-	exempt := []string{"internal/advice/facts", "internal/advice/builtin"}
-	const entrance = "internal/advice/recommend/index.go"
+	exempt := []string{"coordinator/internal/advice/facts", "coordinator/internal/advice/builtin"}
+	const entrance = "coordinator/internal/advice/recommend/index.go"
 	files := load(t).product()
 	for file, text := range files {
-		isStep := strings.HasPrefix(file, "internal/advice/") && !slices.Contains(exempt, path.Dir(file))
+		isStep := strings.HasPrefix(file, "coordinator/internal/advice/") && !slices.Contains(exempt, path.Dir(file))
 		if isStep && readsView.MatchString(text) != (file == entrance) {
 			t.Errorf("%s: only %s may name a view; add what a step needs to package facts", file, entrance)
 		}

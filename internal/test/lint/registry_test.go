@@ -49,12 +49,11 @@ func TestRegistryImportsNoAlgorithm(t *testing.T) {
 	allowed := map[string][]string{
 		// Package variant only labels the cells of a report, which is not stored.
 		registryFolder: {
-			"proto", "internal/base/lists", "internal/job/jumpmap",
-			"internal/advice/variant", "internal/base/jsontext",
+			"proto", "internal/base/lists", "internal/memory/jumpmap",
+			"internal/memory/variant", "internal/base/jsontext",
 		},
-		"internal/job/jumpmap": {"proto", "internal/base/lists"},
+		"internal/memory/jumpmap": {"proto", "internal/base/lists"},
 	}
-	ownImport := regexp.MustCompile(`"github\.com/oomfleet/oomfleet/([^"]+)"`)
 	for file, text := range load(t).product() {
 		packages, isChecked := allowed[path.Dir(file)]
 		if !isChecked {

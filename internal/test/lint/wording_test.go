@@ -15,33 +15,33 @@ import (
 
 // storedWords names the functions that search our own words, because stored data has nothing else, and says where.
 var storedWords = map[string]string{
-	"coordinator/predict IsForUnreadRecording": "a refused prediction",
-	"fit/runtable IsOutOfMemoryNote":           "the notes of a saved fit",
-	"internal/fleet/inventory blamesAgent":     "the problem of a GPU's check",
-	"storage/registry IsAbandoned":             "the reason of a cancelled cell",
-	"storage/registry IsStranded":              "the reason of a cancelled cell",
+	"coordinator/predict IsForUnreadRecording":   "a refused prediction",
+	"internal/tools/runtable IsOutOfMemoryNote":  "the notes of a saved fit",
+	"coordinator/internal/inventory blamesAgent": "the problem of a GPU's check",
+	"storage/registry IsAbandoned":               "the reason of a cancelled cell",
+	"storage/registry IsStranded":                "the reason of a cancelled cell",
 }
 
 // mayRead names the folders and functions that search a text which is no message of ours, and says what it is.
 var mayRead = map[string]string{
-	"agent/outcome":                                "the logs of jobs, and the errors of torch and other libraries",
-	"agent/probetest":                              "torch's errors",
-	"agent/child Failure":                          "torch's errors",
-	"agent/child hasOldDriver":                     "torch's reason for finding no GPU",
-	"agent/internal/jobwatch addValue":             "the stored name of a package",
-	"cmd/internal/cli flagError":                   "the errors of pflag",
-	"cmd/internal/cli wrongArguments":              "the errors of cobra",
-	"cmd/internal/cli explainMissingFlags":         "the errors of cobra",
-	"cmd/internal/cli unreached":                   "the status line of net/http",
-	"cmd/internal/cli/cluster writeFindings":       "any detail, so as not to print it twice",
-	"cmd/internal/tools/measure addDryRunNotes":    "the job's own error",
-	"cmd/internal/tools/measure explainDryFailure": "the job's own error",
-	"fit/lengthfile looksLikeNucleotides":          "a chain of residues",
-	"queue/natsq isOutOfStorage":                   "the errors of NATS",
-	"queue/natsq refuse":                           "the errors of NATS",
-	"storage/registry IsForAllDrivers":             "a stored key",
-	"storage/registry IsForAllVersions":            "a stored key",
-	"storage/trace/s3x classifyConnection":         "the errors of net/http",
+	"agent/outcome":                                  "the logs of jobs, and the errors of torch and other libraries",
+	"agent/probetest":                                "torch's errors",
+	"agent/child Failure":                            "torch's errors",
+	"agent/child hasOldDriver":                       "torch's reason for finding no GPU",
+	"agent/internal/jobwatch addValue":               "the stored name of a package",
+	"cmd/internal/cli flagError":                     "the errors of pflag",
+	"cmd/internal/cli wrongArguments":                "the errors of cobra",
+	"cmd/internal/cli explainMissingFlags":           "the errors of cobra",
+	"cmd/internal/cli unreached":                     "the status line of net/http",
+	"cmd/internal/cli/cluster writeFindings":         "any detail, so as not to print it twice",
+	"cmd/internal/tools/measure addDryRunNotes":      "the job's own error",
+	"cmd/internal/tools/measure explainDryFailure":   "the job's own error",
+	"internal/tools/lengthfile looksLikeNucleotides": "a chain of residues",
+	"internal/queue/natsq isOutOfStorage":            "the errors of NATS",
+	"internal/queue/natsq refuse":                    "the errors of NATS",
+	"storage/registry IsForAllDrivers":               "a stored key",
+	"storage/registry IsForAllVersions":              "a stored key",
+	"storage/trace/s3x classifyConnection":           "the errors of net/http",
 }
 
 // TestNoDecisionSearchesOurOwnWords: every message can be reworded without changing what the product does. Code

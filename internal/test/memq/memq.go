@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Config limits a queue. The zero value of every field is a working default.

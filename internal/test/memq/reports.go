@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Report implements queue.Queue. Ids of reports are remembered for good.

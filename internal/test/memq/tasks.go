@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Publish implements queue.Queue.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // listening is one that listens to a pool; said is what it hears.

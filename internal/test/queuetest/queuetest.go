@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Limits are what a suite's queues are set to.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 func (b *bench) pending(want int) {

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 func publishThenNext(b *bench) {

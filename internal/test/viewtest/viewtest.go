@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
+	"github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/internal/status/failure"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

@@ -1,6 +1,6 @@
 package snapshot
 
-import "github.com/oomfleet/oomfleet/allocator"
+import "github.com/oomfleet/oomfleet/internal/memory/allocator"
 
 // restoreSkippedFrees completes a history that was recorded with one of the two events
 // of a free in skip_actions.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // Start works out, backwards from what the device holds at the end, what it held

@@ -3,7 +3,7 @@ package snapshot
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // Sizes of the allocator that say how a segment came to be.

@@ -10,7 +10,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // batch is how many things are added to a list at once, as picklers do: PyTorch's

@@ -13,14 +13,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const folder = "../../../../internal/advice/workloads/"
+const folder = "../../../../internal/memory/workloads/"
 
 // boundaries has, for each workload, the boundary of each run of the grid.
 type boundaries map[string][]int64

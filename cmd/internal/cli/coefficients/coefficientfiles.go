@@ -17,9 +17,9 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/fit/runtable"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/tools/runtable"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

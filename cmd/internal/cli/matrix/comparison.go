@@ -10,7 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/base/prose"
-	"github.com/oomfleet/oomfleet/internal/fleet/comparison"
+	"github.com/oomfleet/oomfleet/internal/job/comparison"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -3,7 +3,7 @@ package matrix
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 )
 
 // commandFor returns a quota command with the user's flags, and with a remedy's flags in place of those that they

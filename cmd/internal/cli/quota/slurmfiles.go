@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 )
 
 // These are the kinds of files that slurm table writes.

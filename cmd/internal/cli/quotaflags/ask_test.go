@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 )
 
 func TestBuiltInDataDoesNotAnswerForFleetDrivers(t *testing.T) {

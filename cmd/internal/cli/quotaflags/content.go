@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/fit/lengthfile"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/tools/lengthfile"
 )
 
 // mostNamed is how many inputs a message names.

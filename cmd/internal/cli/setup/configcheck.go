@@ -18,8 +18,8 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/queue/natsq"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // preflight is one thing to try before a start. try says what it found.

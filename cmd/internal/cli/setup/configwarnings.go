@@ -9,7 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
 // warning is a line of `config check` about something that works now, but may stop the fleet later.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/clitest"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 )
 
 // FuzzFitRuns: whatever the bytes, rows that can be fitted or a sentence; and what
@@ -27,7 +27,7 @@ func FuzzFitRuns(f *testing.F) {
 		}
 		all := CoefficientsOf(fits)
 		for _, c := range all {
-			if m, err := facts.CurveOf(c); err != nil {
+			if m, err := formulaset.CurveOf(c); err != nil {
 				t.Errorf("it is fitted and cannot be asked: %v", err)
 			} else if p := m.Predict(c.Domain.SeqLen[0], c.Domain.Batch[0]); p.Value < 0 || p.Lo > p.Value || p.Value > p.Hi || !p.InDomain {
 				t.Errorf("it is fitted and predicts %+v", p)

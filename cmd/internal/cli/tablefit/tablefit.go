@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
+	"github.com/oomfleet/oomfleet/internal/tools/runtable"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

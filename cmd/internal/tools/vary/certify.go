@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

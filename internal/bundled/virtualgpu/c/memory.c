@@ -7,7 +7,7 @@
 #define SPACE_SIZE ((size_t)4 << 40)
 #define PAGE (2 * MIB)
 // The allocator of older torch releases prefers the lowest of equal blocks, so addresses follow the real driver's
-// policy. allocator/internal/caching/driver.go describes it and says how it was found.
+// policy. internal/memory/allocator/internal/caching/driver.go describes it and says how it was found.
 #define CHUNK (32 * MIB)
 #define GAP_SLACK (30 * MIB)
 // Larger copies to the card are dropped, and larger copies from it give zeros.

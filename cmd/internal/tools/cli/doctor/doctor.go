@@ -18,7 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/prose"
-	"github.com/oomfleet/oomfleet/internal/job/memprofile"
+	"github.com/oomfleet/oomfleet/internal/tools/memprofile"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 )
 
 // billRow is where the memory of one run's process went. The four parts are

@@ -8,7 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
 )
 
 // accountsOf takes apart every fitted run of a table. It returns a list for each group and target, and none is empty.

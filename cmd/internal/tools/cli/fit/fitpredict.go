@@ -10,12 +10,11 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
-	"github.com/oomfleet/oomfleet/fit/runtable"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/padding"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/padding"
+	"github.com/oomfleet/oomfleet/internal/tools/runtable"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -112,7 +111,7 @@ otherwise a warning gives the amount.`,
 func (a *app) warnOfFits(group []proto.Coefficients, f predictFlags) {
 	var warnings []string
 	for _, c := range group {
-		if m, err := facts.CurveOf(c); err == nil && !c.IsLimit() {
+		if m, err := formulaset.CurveOf(c); err == nil && !c.IsLimit() {
 			warnings = lists.AddNew(warnings, m.Warning(f.seqLen, f.batch))
 		}
 	}
@@ -153,7 +152,7 @@ func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, erro
 			d.addLimit(c, f.seqLen, f.batch)
 			continue
 		}
-		m, err := facts.CurveOf(c)
+		m, err := formulaset.CurveOf(c)
 		if err != nil {
 			return d, fmt.Errorf("the %s coefficients %w", c.Target, err)
 		}

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/advice/padding"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
+	"github.com/oomfleet/oomfleet/internal/memory/fit"
+	"github.com/oomfleet/oomfleet/internal/memory/padding"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,7 +17,7 @@ func growsInSteps(group []proto.Coefficients) bool {
 	for _, target := range []fit.Target{fit.Allocated, fit.Reserved, fit.Process} {
 		i := slices.IndexFunc(group, func(c proto.Coefficients) bool { return c.Target == string(target) })
 		if i >= 0 {
-			m, err := facts.CurveOf(group[i])
+			m, err := formulaset.CurveOf(group[i])
 			return err == nil && padding.IsLikely(m) // predict reports the error
 		}
 	}

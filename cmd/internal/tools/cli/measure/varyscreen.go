@@ -6,13 +6,13 @@ import (
 	"io"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/vary"
-	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
 // varyScreen is the answer of measure --vary, as a screen or as JSON.

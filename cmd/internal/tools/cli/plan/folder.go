@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/coordinator/tools/foldplan"
 )
 
 // checkFolder refuses a folder with files in it. The results of an earlier plan would

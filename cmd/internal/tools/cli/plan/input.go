@@ -8,10 +8,10 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/fit/lengthfile"
-	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/coordinator/tools/foldplan"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/tools/lengthfile"
 )
 
 // maxProteins bounds the memory of the command at a few GiB.

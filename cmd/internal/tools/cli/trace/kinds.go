@@ -5,7 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/coordinator/web"
-	"github.com/oomfleet/oomfleet/internal/job/memprofile"
+	"github.com/oomfleet/oomfleet/internal/tools/memprofile"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 

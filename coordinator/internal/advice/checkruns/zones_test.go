@@ -1,0 +1,84 @@
+package checkruns
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func box(shortest, longest, smallest, largest int) proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{shortest, longest}, Batch: proto.Range{smallest, largest}}
+}
+
+var whole = formulaset.Sizes{box(128, 1024, 2, 16)}
+
+func TestTwoRunsReachTheLongEndAndALargeBatch(t *testing.T) {
+	for _, seed := range []string{"a", "b", "c", "d"} {
+		g := sweep()
+		g.Seed = seed
+		g.Planned = 2
+		g.Zones = ListFarEnds(whole, whole, Size{})
+		picks := NextRound(g)
+		if len(picks) != 2 || picks[0].SeqLen < 768 || picks[1].Batch < 8 {
+			t.Errorf("seed %s gives %v", seed, picks)
+		}
+	}
+}
+
+func TestOnlyAnEndThatChecksDoNotReachGetsARun(t *testing.T) {
+	zones := ListFarEnds(whole, whole, Size{SeqLen: 1024, Batch: 15})
+	if len(zones) != 1 || zones[0].Sizes.Span() != box(128, 1024, 8, 16) {
+		t.Errorf("got %+v", zones)
+	}
+}
+
+func TestACornerThatHasNotRunGetsTheNearestSize(t *testing.T) {
+	between := formulaset.Between([]Size{{SeqLen: 128, Batch: 2}, {SeqLen: 1024, Batch: 2}, {SeqLen: 128, Batch: 16}})
+	g := sweep()
+	g.Planned = 1
+	g.Swept = append(g.Swept, Size{SeqLen: 1024, Batch: 16})
+	g.Zones = append(ListCorners(whole.Without(between...), between), ListFarEnds(whole, between, Size{})...)
+	if picks := NextRound(g); len(picks) != 1 || picks[0].Size != (Size{SeqLen: 1023, Batch: 16}) {
+		t.Errorf("got %v", picks)
+	}
+}
+
+func TestTheOnlyUsableSizeOfAZoneIsFound(t *testing.T) {
+	g := sweep()
+	g.Zones = ListFarEnds(whole, whole, Size{})
+	g.Usable = func(s Size) bool { return s == Size{SeqLen: 999, Batch: 7} }
+	if picks := NextRound(g); len(picks) != 1 {
+		t.Errorf("got %v", picks)
+	}
+}
+
+func TestAWideGuessIsHalvedOnceThePlannedRunsAreDone(t *testing.T) {
+	sizes := proto.Domain{SeqLen: proto.Range{512, 4096}, Batch: proto.Range{1, 8}}
+	for name, c := range map[string]struct {
+		guessed proto.Range
+		runs    int
+		want    []Size
+	}{
+		"a wide one":              {proto.Range{2897, 4095}, 9, []Size{{SeqLen: 3497, Batch: 2}}},
+		"a narrow one":            {proto.Range{3947, 4095}, 9, nil},
+		"none":                    {proto.Range{}, 9, nil},
+		"before the planned runs": {proto.Range{2897, 4095}, 8, nil},
+		"with few runs left":      {proto.Range{2897, 4095}, 12, nil},
+	} {
+		g := Group{Swept: []Size{{SeqLen: 512, Batch: 1}, {SeqLen: 4096, Batch: 8}}, Limit: 24, Planned: 9}
+		g.Runs = make([]Run, c.runs)
+		g.Usable = func(Size) bool { return true }
+		g.Zones = g.ListGuessZone(c.guessed, sizes)
+		var got []Size
+		for _, pick := range NextRound(g) {
+			if pick.Why == "where tensors are guessed" {
+				got = append(got, pick.Size)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

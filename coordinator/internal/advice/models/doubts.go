@@ -1,0 +1,96 @@
+package models
+
+import (
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// JudgeDoubts returns some evidence for a prediction with the allowance for what its model only guesses. It adds none
+// if the size's bound has room for that.
+func (s *Set) JudgeDoubts(p Prediction, r Request, bound Bound, e sizing.Evidence) sizing.Evidence {
+	if s.traits().ExactModel {
+		return e
+	}
+	doubted := s.findDoubts(p, r)
+	isCertain := doubted.Kind == sizing.Predicted && doubted.ForGuesses == 0
+	if isCertain || bound.Boundary >= sizing.Size(doubted, cards.Card{}).Quota {
+		return e
+	}
+	e.Kind = max(e.Kind, doubted.Kind)
+	e.ForGuesses = doubted.ForGuesses
+	e.Fixed = doubted.Fixed
+	return e
+}
+
+// findDoubts allows for a fail band that the scenarios lack. The job's noise has a margin of its own, and is in the
+// recordings on both sides of a guess.
+func (s *Set) findDoubts(p Prediction, r Request) sizing.Evidence {
+	e := sizing.Evidence{Boundary: p.Boundary.Boundary, Kind: sizing.Predicted}
+	guesses, err := p.model.findGuesses(r.Size)
+	switch {
+	case s.modelBends().needAllowance: // it takes the place of the bound
+		return s.describeAs(sizing.Sparse, e.Boundary)
+	case r.ForCheck:
+		return e
+	case err != nil:
+		return s.describeAs(sizing.Sparse, e.Boundary)
+	}
+	near := s.allowForDoubt(guesses.Doubt, sizing.Approximate, e.Boundary)
+	e.ForGuesses = max(near, s.allowForDoubt(guesses.WideDoubt, sizing.Sparse, e.Boundary))
+	return e
+}
+
+// AllowForWorkspaces returns the margin that a size's predicted boundary needs for the workspaces that its memory model
+// guesses. A formula needs none: a wrong guess fragments the cache as at some other size, and a formula covers those.
+func (s *Set) AllowForWorkspaces(size facts.Size, boundary proto.Bytes) proto.Bytes {
+	family := s.FindFamily(size)
+	if family == nil || s.traits().ExactModel {
+		return 0
+	}
+	return s.allowForDoubt(family.GuessesAt(size.SeqLen, size.Batch).WorkspaceDoubt, sizing.Sparse, boundary)
+}
+
+func (s *Set) allowForDoubt(doubt int64, most sizing.Kind, boundary proto.Bytes) proto.Bytes {
+	beyondNoise := proto.Bytes(doubt) - 2*s.known.Noise()
+	if beyondNoise <= 0 {
+		return 0
+	}
+	return sizing.AllowForDoubt(beyondNoise, s.describeAs(most, boundary))
+}
+
+func (s *Set) describeAs(kind sizing.Kind, boundary proto.Bytes) sizing.Evidence {
+	return sizing.Evidence{Boundary: boundary, Kind: kind, Fixed: s.growth().Fixed}
+}
+
+// FindWidestGuess returns the longest stretch of lengths without a recording in whose middle, at one batch size, the
+// guessed tensors cost more than an approximate model does. It is zero if there is none, or if the job is noisy.
+func (s *Set) FindWidestGuess(batch int) (widest proto.Range) {
+	if s.traits().ExactModel || s.known.Noise() > 0 {
+		return widest
+	}
+	lengths := lists.Distinct(s.recorded(), func(f *facts.Fact) int { return f.SeqLen })
+	for i := 1; i < len(lengths); i++ {
+		gap := proto.Range{lengths[i-1], lengths[i]}
+		middle := facts.Size{SeqLen: (gap[0]+gap[1])/2 | 1, Batch: batch}
+		if gap[1]-gap[0] > widest[1]-widest[0] && s.isWidelyGuessed(middle) {
+			widest = gap
+		}
+	}
+	return widest
+}
+
+func (s *Set) isWidelyGuessed(size facts.Size) bool {
+	family := s.FindFamily(size)
+	if family == nil {
+		return false
+	}
+	doubt := family.GuessesAt(size.SeqLen, size.Batch).WideDoubt
+	if doubt == 0 {
+		return false
+	}
+	peak, _ := s.PredictPeaks(size)
+	return s.allowForDoubt(doubt, sizing.Sparse, peak) > s.allowForDoubt(doubt, sizing.Approximate, peak)
+}

@@ -1,0 +1,51 @@
+package wording
+
+import (
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/answers/warning"
+	"github.com/oomfleet/oomfleet/internal/job/reach"
+	"github.com/oomfleet/oomfleet/internal/status/statustext"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// FellShort is for a job with some cells, sorted by size, in which it has not reached the size. It names the largest.
+func FellShort(shortfalls []reach.Shortfall) warning.Warning {
+	short := shortfalls[len(shortfalls)-1]
+	steps := "the job's steps without training"
+	if short.Trains {
+		steps = "the job's training steps"
+	}
+	where := fmt.Sprintf("at length %d and batch %d", short.SeqLen, short.Batch)
+	if short.IsOfBatch {
+		return newf(warning.FellShort, "%s, %s had at most %d inputs in a batch, so a real run may need far more: "+
+			"give it enough inputs for full batches in the sweep, and submit its matrix again",
+			where, steps, short.Reached)
+	}
+	howFar := "are not known to have reached that length"
+	if short.Reached > 0 {
+		howFar = fmt.Sprintf("came only to length %d", short.Reached)
+	}
+	return newf(warning.FellShort, "%s, %s %s, so a real run may need far more: for the sweep, have it pad every "+
+		"input to the full length, as with --pad_to_max_length True or padding=\"max_length\", and submit its matrix "+
+		"again; if it never takes longer inputs, sweep only the lengths that it reaches", where, steps, howFar)
+}
+
+// LacksSteps is for a job whose recordings were made without a look at its steps.
+func LacksSteps() warning.Warning {
+	const cause = "an earlier release measured this job, and did not see whether its inputs reached the swept sizes"
+	w := newf(warning.OutOfDate, "%s; upgrade all coordinators and agents, and then measure it again with %s",
+		cause, statustext.RemeasureCommand)
+	w.Cause = cause
+	return w
+}
+
+// RisesWithSteps is for a job that keeps more memory with each step.
+func RisesWithSteps(job proto.Workload) warning.Warning {
+	swept := "the command that was swept"
+	if job.IsFunction() {
+		swept = "the steps that its function takes"
+	}
+	return newf(warning.RisesWithSteps, "the job's memory rises with each step or token, so this holds only for %s, "+
+		"and not for more of them", swept)
+}
