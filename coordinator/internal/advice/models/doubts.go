@@ -46,8 +46,11 @@ func (s *Set) findDoubts(p Prediction, r Request) sizing.Evidence {
 // AllowForWorkspaces returns the margin that a size's predicted boundary needs for the workspaces that its memory model
 // guesses. A formula needs none: a wrong guess fragments the cache as at some other size, and a formula covers those.
 func (s *Set) AllowForWorkspaces(size facts.Size, boundary proto.Bytes) proto.Bytes {
+	if s.traits().ExactModel {
+		return 0
+	}
 	family := s.FindFamily(size)
-	if family == nil || s.traits().ExactModel {
+	if family == nil {
 		return 0
 	}
 	return s.allowForDoubt(family.GuessesAt(size.SeqLen, size.Batch).WorkspaceDoubt, sizing.Sparse, boundary)

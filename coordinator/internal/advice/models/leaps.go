@@ -2,6 +2,7 @@ package models
 
 import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -10,21 +11,26 @@ import (
 // The memory model of a job whose workspaces leap from one size to the next leaves those out; see allocator.Leaps.
 
 // findLeaps returns those of a model. One that cannot be read has none, and predicts nothing either.
-func (c candidate) findLeaps() allocator.Leaps {
+// They are cached, so that a question whose replay is cached needs nothing from the trace store.
+func (s *Set) findLeaps(c candidate) allocator.Leaps {
 	if c.Load == nil || !c.program.Usable() {
 		return allocator.Leaps{}
+	}
+	if leaps, isKnown := s.Cache.leaps.Get(c.Digest); isKnown {
+		return leaps
 	}
 	family, err := c.Load()
 	if err != nil {
 		return allocator.Leaps{}
 	}
+	s.Cache.leaps.Put(c.Digest, family.Leaps(), 0, cache.Limit{Values: mostVerdicts})
 	return family.Leaps()
 }
 
 // AllowForLeaps returns the margin that a boundary needs for the workspaces that the job's memory models leave out.
 func (s *Set) AllowForLeaps(boundary proto.Bytes) (margin proto.Bytes) {
 	for _, c := range s.candidates() {
-		if leaps := c.findLeaps(); !leaps.IsZero() {
+		if leaps := s.findLeaps(c); !leaps.IsZero() {
 			margin = max(margin, sizing.AllowForLeaps(leaps, boundary-s.growth().Fixed))
 		}
 	}
@@ -34,7 +40,7 @@ func (s *Set) AllowForLeaps(boundary proto.Bytes) (margin proto.Bytes) {
 // findPeakWithoutLeaps returns the peak of a recorded cell's tensors. Workspaces that leap would pass for bends.
 func (s *Set) findPeakWithoutLeaps(f *facts.Fact) proto.Bytes {
 	c := s.findModel(f.Size)
-	if c == nil || c.findLeaps().IsZero() {
+	if c == nil || s.findLeaps(*c).IsZero() {
 		return tensorsOf(f)
 	}
 	peak, _ := s.PredictPeaks(f.Size)

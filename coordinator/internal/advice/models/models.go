@@ -45,6 +45,7 @@ type Library struct {
 // Cache is kept from one question to the next. The zero value is ready, and safe for concurrent use.
 type Cache struct {
 	verdicts cache.Cache[trustKey, bool]
+	leaps    cache.Cache[proto.Digest, allocator.Leaps]
 	// builtInReplays serves those who have no library.
 	builtInReplays replay.Answers
 }
@@ -246,7 +247,7 @@ func (s seenCells) isEmpty() bool { return s.exact == nil && s.bounds == nil }
 
 // listSeen takes of a cell with an upper bound only what that is known to need.
 func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
-	leaps := c.findLeaps()
+	leaps := s.findLeaps(c)
 	for f := range among.Backward() {
 		isIndependent := f.IsTested() || f.PredictedFrom() != proto.FromProgram
 		isComparable := c.Covers(*f.Cell) && s.known.HasTorch(f) && isIndependent
