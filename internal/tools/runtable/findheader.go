@@ -74,7 +74,7 @@ func readHeaderAt(g *table.Grid, row int, n named) (header, error) {
 	h.row = row
 	h.headsRows = g.IsHeader(row) || h.isAboveTable(g)
 	if row+1 < g.Len() {
-		h.unitsBelow(g.Cells(row+1, nil))
+		err = cmp.Or(err, h.unitsBelow(g.Cells(row+1, nil)))
 	}
 	return h, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/tools/table"
 )
 
@@ -40,15 +41,21 @@ func isNumber(text string) bool { return text != "" && strings.Trim(text, "01234
 func isValue(cell string) bool { return !blank(cell) && unitBytes(strings.Trim(cell, "[]()")) == 0 }
 
 // unitsBelow takes the units from a row of their own below the names.
-func (h header) unitsBelow(cells []string) {
-	if slices.ContainsFunc(cells, isValue) {
-		return
+// It fails if a character that could not be decoded, such as a no-break space, may hide a unit there.
+func (h header) unitsBelow(cells []string) error {
+	readable := lists.Map(cells, func(cell string) string { return strings.ReplaceAll(cell, "\uFFFD", "") })
+	if slices.ContainsFunc(readable, isValue) {
+		return nil
+	}
+	if err := plaintext.CheckLetters(strings.Join(cells, "")); err != nil {
+		return fmt.Errorf("the row of units: %w", err)
 	}
 	for i, c := range h.columns {
 		if c.unit == "" && c.field.amount() && c.at < len(cells) {
 			h.columns[i].unit = strings.ToLower(strings.Trim(cells[c.at], "[]()-"))
 		}
 	}
+	return nil
 }
 
 // readHeader reads names. The error says what is missing or there twice.

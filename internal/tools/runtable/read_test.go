@@ -126,6 +126,7 @@ func TestAnEncodingIsNamedWhereItMatters(t *testing.T) {
 		"seq_len;peak_mib\n96;900\n1\xa0536;12\xa0800\n":                   "Windows-1252",
 		"seq_len,peak_mib,status\n96,900,r\xe9ussi\n":                      "Windows-1252",
 		"seq_len,Mem gr\xf6\xdfer (MiB),Mem kleiner (MiB)\n96,1900,1800\n": "Windows-1252",
+		"seq_len,peak_reserved\n,GiB\xa0\n64,12\n":                         "Windows-1252",
 		"L\xe4nge,peak_mib\n96,1900\n":                                     "Windows-1252",
 	} {
 		if _, err := Read([]byte(text), Options{}); err == nil || !strings.Contains(err.Error(), want) {
