@@ -131,6 +131,6 @@ func TestCommands(t *testing.T) {
 	try("chosen", 364, proto.OutcomePass, "", with("how", "fold"))
 	try("chosen", 364, proto.OutcomeCrash, "no such protein", with("how", "exits"))
 	try("chosen", 0, proto.OutcomeUnsupported, "cannot be given to a command", with("how", "fold; true"))
-	try("chosen", 0, proto.OutcomeUnsupported, "needs a value for {how}; its parameters are: how; upgrade")
+	try("chosen", 0, proto.OutcomeUnsupported, "needs a value for {how}; its parameters are: how")
 	try("fold", 0, proto.OutcomeUnsupported, "has no {how}", with("how", "fold"))
 }

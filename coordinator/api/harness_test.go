@@ -338,10 +338,15 @@ func (c *cluster) recordTensors(
 		c.Fatalf("issued %d tasks", len(issued))
 	}
 	peak := reserved(cell.SeqLen, cell.Batch)
+	var steps *proto.Steps
+	if cell.Workload.IsUsersOwn() {
+		steps = &proto.Steps{}
+	}
 	c.apply(registry.Command{TakeResult: &registry.TakeResult{Result: proto.Result{Task: issued[0].ID, Protocol: proto.Version, Fence: issued[0].Fence,
 		CellID: issued[0].CellID, Origin: origin, Kind: proto.TaskRecord, Agent: "gpu-1", Outcome: proto.OutcomePass,
 		Stack: proto.Stack{GPU: cell.GPU, Driver: cell.Driver, CUDA: "13.0", Torch: "2.11.0"},
 		Evidence: proto.Evidence{Seconds: 3, Trace: &proto.TraceRef{Digest: digest, Size: 10, Events: 2},
+			Steps: steps,
 			Meters: proto.Meters{PeakAllocated: &tensors, PeakReserved: ptr(peak), ProcessPeak: ptr(peak + proto.GiB),
 				Weights: ptr(6 * proto.GiB), Context: ptr(500 * proto.MiB)}}}}})
 	return issued[0]
