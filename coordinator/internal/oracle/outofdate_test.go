@@ -6,6 +6,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -47,6 +48,7 @@ func TestAnAnswerThatIsOutOfDateGetsTheGrowthOnce(t *testing.T) {
 			o.Toy.Weights += row.weights * proto.MiB
 			o.Toy.Activations = row.activations * proto.MiB
 			growth += o.Toy.TensorsIn(largest)
+			growth += sizing.Script.ShareOf(growth) // what a new run has shown of it gets the usual margin
 
 			o.AfterCommand = func(registry.Command, registry.View) {
 				sizes := []facts.Size{{SeqLen: 50, Batch: 1}, {SeqLen: 80, Batch: 2}, {SeqLen: 160, Batch: 4}}
