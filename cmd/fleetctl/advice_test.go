@@ -46,7 +46,7 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --lengths one":                                                                                  `length 300, batch 1`,
 		"recommend --lengths equal --max-tokens-per-batch 1024 --json --margin 0":                                  `"alone_bytes": 12\d{9}\b`,
 		"recommend --lengths giant --card-memory 12GB":                                                             `1 of 3 .*gene_2 \(9000\).*fleetctl plan giant --card-memory 12GB`,
-		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2":                                             `^fleetctl: --max-tokens-per-batch`,
+		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2":                                             `^fleetctl: a limit on`,
 		"recommend --seq-len 9 --keep-results all":                                                                 `--lengths FILE`,
 		"max-seq-len --gpu 5090 --json":                                                                            `"value": 84\d,\s+"given_bytes": 33617346560`,
 		"max-seq-len --card-memory 32GB --json":                                                                    `"value": 83\d,\s+"given_bytes": 33617346560`,
@@ -58,7 +58,7 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --seq-len 400 --batch 8 --gpu 5080":                                                             `MiB with batch 2,`,
 		"recommend --seq-len 2600 --gpu 5090":                                                                      `with the remedy, the job fits cards of 80 GB`,
 		"recommend --lengths equal --max-tokens-per-batch 1024 --card-memory 9900MiB --chunk-size 64" + expandable: `one input at a time, about \d+ % slower`,
-		"max-seq-len --gpu Voodoo":                                                                                 `--card-memory.*RTX 5090`,
+		"max-seq-len --gpu Voodoo":                                                                                 `RTX 5090.*--card-memory`,
 		"replicas --gpu 5090 --seq-len 480,500 --json":                                                             `"replicas": 1,`,
 		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":                                               `"replicas": 2,`,
 

@@ -199,10 +199,13 @@ var rolloutStories = map[string]func(*testing.T){
 	},
 	"stored sweeps keep their state": func(t *testing.T) {
 		r := toyfleet.NewToyRig(t, toyfleet.SameDriver(2)...)
-		r.Must(r.SetMember("old", toyfleet.LastReleaseFormat))
 		r.Upgrade(toyfleet.NextDriver, r.GPUs[0])
 		id := r.SweepToy(toyfleet.Proteins)
-		r.Must(r.SetMember("old", registry.NewestCommandVersion()))
+		stored := r.Replica.View()
+		sweep := *stored.Sweeps[id]
+		sweep.OpensOnlyChanges = false // as an old release has stored it
+		stored.Sweeps = map[proto.MatrixID]*registry.Sweep{id: &sweep}
+		r.Must(r.Replica.Restore(stored))
 		r.Settle()
 		wantOpen(r, id)
 	},

@@ -49,7 +49,8 @@ func TestAGuessedTensorGetsAnAllowanceUnlessItsSizeHasRun(t *testing.T) {
 		r.Must(err)
 		hasRun := slices.ContainsFunc(r.Toy.Runs, func(run *Run) bool { return run.Cell.SeqLen == length })
 		hasAllowance := slices.ContainsFunc(a.Margins, func(m sizing.Margin) bool {
-			return m.Rule == sizing.Fragmentation && m.Bytes > a.Boundary/10
+			// It covers the tensor at its largest, and follows that size and not the boundary's.
+			return m.Rule == sizing.Fragmentation && m.Bytes >= 8*proto.MiB && m.Bytes < a.Boundary/20
 		})
 		if hasAllowance == hasRun {
 			t.Errorf("length %d has run: %t, and gets %v", length, hasRun, a.Margins)
