@@ -101,9 +101,7 @@ func TestSlurmTableUnderTwoDrivers(t *testing.T) {
 	out, errs, code := fleetctl(t, "slurm", "table", "--output", file, "--from=385", "--to=386", "--shards-per-gpu=140",
 		"--origin=simulated", "--allow-untrusted")
 	table, _ := os.ReadFile(file)
-	// No GPU of this fleet has shown its context, so the estimate adds nothing.
-	isCarried := strings.Contains(out, "+0 MiB") && strings.Count(string(table), "carried over from") == 3
-	if code != exitcode.OK || !isCarried || !strings.Contains(string(table), "\n385..386\tshard:") {
+	if code != exitcode.OK || !strings.Contains(out, "+40 MiB") || strings.Count(string(table), "carried over from") != 3 || !strings.Contains(string(table), "\n385..386\tshard:") {
 		t.Errorf("exit code %d: %s%s%s", code, out, errs, table)
 	}
 }

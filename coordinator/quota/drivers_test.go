@@ -41,11 +41,10 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 		summary       string
 	}{
 		{"both cover it", "all", []string{older, newer}, 384, 0, quotatest.Offset, older + ", " + newer},
-		// No GPU of this fleet has shown its context, so an estimate adds nothing.
-		{"only the old one does", "all", []string{older, newer}, 512, 64, 0, "from " + older + ")"},
-		{"all nodes have moved", "all", []string{newer}, 700, 0, 0, "+0 MiB)"},
+		{"only the old one does", "all", []string{older, newer}, 512, 64, quotatest.Offset, "(carried over from " + older + ", +40 MiB)"},
+		{"all nodes have moved", "all", []string{newer}, 700, 0, quotatest.Offset, "+40 MiB)"},
 		{"rolled back", "all", []string{older}, 384, 0, 0, older},
-		{"no agent is online", "all", nil, 512, 64, 0, "from " + older + ")"},
+		{"no agent is online", "all", nil, 512, 64, quotatest.Offset, "+40 MiB)"},
 		{"a list", older + ", " + newer, []string{older}, 384, 0, quotatest.Offset, newer},
 		{"all, and one without an agent", "all," + newer, []string{older}, 384, 0, quotatest.Offset, older + ", " + newer},
 		{"not swept yet", "all", []string{older, "600.1"}, 512, 64, 0, "NOT MEASURED yet, carried over from " + older + ")"},
@@ -68,7 +67,7 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 		t.Errorf("many inputs: %s, and %s under the old driver", all, old)
 	}
 
-	// Growth inside the allocator, seen at length 448, is not passed on to length 700.
+	// Growth inside the allocator, seen at length 448, is scaled up for length 700.
 	for driver, boundary := range map[string]proto.Bytes{older: 12000 * proto.MiB, newer: 12100 * proto.MiB} {
 		cell := quotatest.Cell(448, 1, 0)
 		cell.Driver = driver
@@ -77,7 +76,7 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 	}
 	a.View = w.View()
 	more := must(a.Recommend(question("all", 700, 0))).AllocatorCap - must(a.Recommend(question(older, 700, 0))).AllocatorCap
-	if more != 0 {
+	if more < 300*proto.MiB || more > 400*proto.MiB {
 		t.Errorf("the cap grew by %s", more)
 	}
 }
@@ -106,7 +105,7 @@ func TestACarriedOverAnswerNamesTheGPUsOfADriverThatTheJobHasNotRunUnder(t *test
 		gpu := registry.Sighting{ID: "gpu-1", Host: "node-1", Origin: proto.OriginSimulated, Stack: proto.Stack{GPU: quotatest.GPU, Driver: quotatest.Synthetic, Torch: torch}}
 		a.View.Inventory.GPUs = map[proto.AgentID]*registry.GPU{gpu.ID: {Sighting: gpu}}
 		r := mustRecommend(t, a, q)
-		if r.Drivers[0].CarriedFrom == "" || !r.Drivers[0].Unmeasured || !hasNote(r, "node-1, because") {
+		if r.Drivers[0].CarriedFrom == "" || r.Drivers[0].Unmeasured || !hasNote(r, "node-1, because") {
 			t.Errorf("a GPU with torch %q: %+v, %q", torch, r.Drivers, r.Messages())
 		}
 	}

@@ -59,14 +59,14 @@ func TestHomeOpensOnAllDriversOfARealCard(t *testing.T) {
 	f.shows("/?live&subject="+url.QueryEscape(old.Encode()), warning)
 }
 
-func TestAnAnswerIsCarriedOverWhereTheNewDriverWasNotSwept(t *testing.T) {
+func TestNewDriverAddsItsIncreaseWhereItWasNotSwept(t *testing.T) {
 	n, _ := newFleet(t)
 	old, err := n.client().Quota(t.Context(), url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"600"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.shows("/?seq_len=600", "reserves by 40 MiB", "Reserve on the card",
-		old.Reserve.String(), "carried over from "+quotatest.Driver)
+		(old.Reserve + quotatest.Offset).String(), "carried over from "+quotatest.Driver)
 }
 
 func TestChartOfARolloutIsToScale(t *testing.T) {

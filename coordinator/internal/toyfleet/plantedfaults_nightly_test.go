@@ -62,8 +62,8 @@ var plantedFaults = []struct {
 	},
 	{
 		9, "a pin is too low below the newest formula", "coordinator/internal/advice/lift/needs.go",
-		"needs := g.listNeedsOfPin(",
-		"if true {\nreturn formulaset.Lack(pinned, g.Serve())\n}\nneeds := g.listNeedsOfPin(",
+		"change, _ := g.findDriverChange()",
+		"if true {\nreturn formulaset.Lack(pinned, g.Serve())\n}\nchange, _ := g.findDriverChange()",
 	},
 	{
 		10, "a snapshot leaves out the carried runs", "storage/registry/state.go",

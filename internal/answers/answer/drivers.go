@@ -38,8 +38,8 @@ type DriverQuota struct {
 	Quota  proto.Bytes `json:"quota_bytes"`
 	// Reserve is for the whole process.
 	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
-	// CarriedFrom names the other driver from whose results Quota was estimated, if any. Change is what the estimate
-	// adds for a larger CUDA context. Unmeasured means that the job has no results under Driver yet.
+	// CarriedFrom names the other driver from whose results Quota was estimated, if any. Change is the memory that the
+	// estimate adds. Unmeasured means that no job has run under both drivers yet.
 	CarriedFrom string      `json:"carried_from,omitempty"`
 	Change      proto.Bytes `json:"change_bytes,omitempty"`
 	Unmeasured  bool        `json:"unmeasured,omitempty"`

@@ -82,7 +82,7 @@ func Rules() []Definition {
 		{OtherGPU, 0, share{28, 1000}, "it was measured on another GPU model", chosen,
 			"Kernels and workspaces differ between cards. The percentage is of the boundary plus the CUDA context. A built-in workload on a card that has a virtual twin gets only what dry runs on that twin needed."},
 		{OtherVersion, 0, found, "another driver or release of torch needs more", measured,
-			"For a driver, it is how much larger the CUDA context is there. Results from before a firmware or software change get the increase seen since, until they are measured again. Built-in answers cover replays of every release of torch, even with --margin 0, unless --torch names one."},
+			"For a driver, it is the largest increase among the cells that ran under both. Results from before a firmware or software change get the increase seen since, until they are measured again. Built-in answers cover replays of every release of torch, even with --margin 0, unless --torch names one."},
 		{OutsidePyTorch, 16 * mib, found, "memory outside PyTorch varies from run to run", measured,
 			"It is added to every reserve. On an H200, the need of a whole process differed from the prediction by up to 10 MiB."},
 		{Asked, 0, found, "as asked", chosen,

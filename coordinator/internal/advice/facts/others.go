@@ -17,7 +17,8 @@ type otherRuns struct {
 	spotChecked []*Fact
 }
 
-// WithRunsOf returns the job with the runs of another table, for which it stands in.
+// WithRunsOf returns the job with the runs of another table, for which it stands in. It leaves out the cells whose
+// results can be compared with its own under another driver, since raises.FindDriverChange covers those.
 func (r Reader) WithRunsOf(k *Knowledge, other *Table) *Knowledge {
 	return k.with(otherRuns{table: other, spotChecked: r.listSpotChecked(other)})
 }
@@ -62,7 +63,7 @@ func (k *Knowledge) listTables() (tables []*Table, areAll bool) {
 func (k *Knowledge) othersAt(size Size) (cells []*Fact) {
 	for _, other := range k.others {
 		if other.table != nil {
-			cells = append(cells, sortFacts(other.table.selectAt(size, hasRun))...)
+			cells = append(cells, k.listUncompared(other.table, size)...)
 		}
 		first, _ := slices.BinarySearchFunc(other.spotChecked, size, func(f *Fact, s Size) int { return f.Compare(s) })
 		for _, f := range other.spotChecked[first:] {
@@ -73,6 +74,30 @@ func (k *Knowledge) othersAt(size Size) (cells []*Fact) {
 		}
 	}
 	return lists.Keep(cells, k.HasTorch)
+}
+
+// listUncompared returns the cells of another table that have run at a size; see WithRunsOf. Of those with other
+// variables than the job's, it may leave out any for which the job's table has no cell to hold them against.
+func (k *Knowledge) listUncompared(other *Table, size Size) []*Fact {
+	if isOnlyOtherDriver := other.Group.Workload.Equal(k.Group.Workload); !isOnlyOtherDriver {
+		return sortFacts(other.selectAt(size, hasRun))
+	}
+	resultCoversRuns := func(t *Traits) bool { return t.HasResult && !t.hasExcess }
+	cells := other.selectAt(size, func(t *Traits) bool { return !resultCoversRuns(t) })
+	cells = append(cells, other.byEnv[k.env].At(size)...)
+	// Any other has a twin with a result, unless the job's table has another kind of cell with its variables.
+	there := other.Cells.OverviewOf(size.Domain())
+	isNoTwin := func(own *Traits) bool {
+		return there.Any(func(t *Traits) bool { return !own.HasResult || own.method != t.method })
+	}
+	for _, own := range k.selectAt(size, isNoTwin) {
+		cells = append(cells, other.byEnv[own.env].At(size)...)
+	}
+	hasResult := func(f *Fact) bool { return f.Result != nil }
+	return lists.Keep(sortFacts(cells), func(f *Fact) bool {
+		isCompared := resultCoversRuns(f.Traits) && slices.ContainsFunc(k.ListTwins(f), hasResult)
+		return f.Traits.hasRun && !isCompared
+	})
 }
 
 func hasRun(t *Traits) bool { return t.hasRun }

@@ -94,6 +94,13 @@ func (t *Table) FullTorch(named string) string {
 	return named
 }
 
+// ListTwins returns those of Cells that have the size, the variables and the method of another table's cell.
+func (t *Table) ListTwins(f *Fact) []*Fact {
+	return lists.Keep(t.byEnv[f.env].At(f.Size), func(own *Fact) bool {
+		return own.Traits.isListed && own.Traits.method == f.Traits.method
+	})
+}
+
 // selectAt returns the listed and then the unlisted cells of a size that pass a test.
 func (t *Table) selectAt(size Size, test func(*Traits) bool) []*Fact {
 	filter := Filter{Domain: size.Domain(), Test: test}

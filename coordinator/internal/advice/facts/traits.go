@@ -23,16 +23,22 @@ type Traits struct {
 	IsOnlyBisected bool
 
 	progress
+	method
 	habitTraits
 	// ownSettings are those that the job gave the allocator in the recording, if any.
 	ownSettings string
-	kind        proto.QuotaKind
 	// testedUnder has the torch of each run that passed at the boundary, between torchSeparators.
 	testedUnder string
 	// gpu is equal for the cells that package cover cannot tell apart, except by their age.
 	gpu cover.Likeness
 	// number is their place among the table's different traits.
 	number int
+}
+
+// method is how a cell's boundary is searched for.
+type method struct {
+	kind proto.QuotaKind
+	step proto.Bytes
 }
 
 // progress says how far a cell has come.
@@ -93,9 +99,9 @@ func (f *Fact) readTraits() *Traits {
 			hasPassedCheck: isPassedTest && hasRun,
 			isCancelled:    f.State == proto.CellCancelled,
 		},
+		method:      method{f.Cell.QuotaKind, f.Cell.Step},
 		habitTraits: f.readHabitTraits(),
 		ownSettings: f.record.OwnSettings(),
-		kind:        f.Cell.QuotaKind,
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
 	}
 }

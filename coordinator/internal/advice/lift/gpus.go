@@ -107,7 +107,9 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 		cells = g.table.Cells.Overview().Keep(shows)
 	}
 	today := raises.MostOutside(situation.GPUs, situation.Describe(g.Group().Torch), cells.Examples()...)
-	today += g.driverContext()
+	if change, isStandIn := g.findDriverChange(); isStandIn {
+		today += change.Outside
+	}
 	has := formulaset.Context(pinned)
 	if today > 0 && has <= today.RoundUp(proto.DefaultStep) {
 		return withMargin(today) - has
@@ -115,22 +117,37 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 	return 0
 }
 
-// findDriverContext returns how much larger the context is under the driver that the group stands in for.
-func (g *Group) findDriverContext() proto.Bytes {
+// findDriverChange returns false unless the group stands in for another driver.
+func (g *Group) findDriverChange() (raises.DriverChange, bool) {
 	part := g.standsInFor
 	if part == nil || part.Driver.Version == g.Group().Driver {
-		return 0
+		return raises.DriverChange{}, false
 	}
-	there := g.fleet.OnDriver(g.situation().Knowledge, part.Driver.Version)
-	return raises.FindLargerContext(g.situation(), there, g.Group().Torch, g.table.Cells.Overview().Examples())
+	torch := g.Group().Torch
+	key := parts.MemoKey{"driver change", g.table, torch, g.Set[0].QuotaKind, part.Driver.Version}
+	return parts.Remember(g.fleet, key, func() raises.DriverChange {
+		cells := g.table.Cells.Overview().Examples()
+		return raises.FindDriverChange(g.fleet, g.situation(), part.Driver.Version, torch, cells)
+	}), true
 }
 
-// addDriverContext adds that to a reserve.
-func (g *Group) addDriverContext(c proto.Coefficients) proto.Coefficients {
-	if c.Target != proto.TargetReserve {
+func (g *Group) findDriverInside(c proto.Coefficients) proto.Bytes {
+	change, _ := g.findDriverChange()
+	largest := c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]) - formulaset.Context(c)
+	return change.InsideAt(largest).RoundUp(proto.DefaultStep)
+}
+
+// addDriverChange adds what a piece needs more under the driver that the group stands in for.
+func (g *Group) addDriverChange(c proto.Coefficients) proto.Coefficients {
+	change, isStandIn := g.findDriverChange()
+	if !isStandIn {
 		return c
 	}
-	return formulaset.Add(c, "context", float64(g.driverContext()))
+	c = formulaset.Add(c, "slack", float64(g.findDriverInside(c)))
+	if c.Target == proto.TargetReserve {
+		c = formulaset.Add(c, "context", float64(change.Outside.RoundUp(proto.DefaultStep)))
+	}
+	return c
 }
 
 // cover returns what package cover holds against each GPU.

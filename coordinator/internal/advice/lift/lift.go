@@ -34,15 +34,14 @@ type Group struct {
 	ownSizes formulaset.Sizes
 
 	// The rest is worked out when it is first needed.
-	situation     func() parts.Situation
-	sizes         func() formulaset.Sizes
-	checks        func() []*facts.Fact
-	vouched       func() facts.Vouched
-	needs         func() []need
-	growth        func() proto.Bytes
-	driverContext func() proto.Bytes
-	takenBack     func() warning.Warning
-	serve         func() formulaset.Set
+	situation func() parts.Situation
+	sizes     func() formulaset.Sizes
+	checks    func() []*facts.Fact
+	vouched   func() facts.Vouched
+	needs     func() []need
+	growth    func() proto.Bytes
+	takenBack func() warning.Warning
+	serve     func() formulaset.Set
 }
 
 // Open returns a group as it is served today.
@@ -66,7 +65,6 @@ func (g Group) start() *Group {
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.growth = sync.OnceValue(g.findGrowth)
 	g.takenBack = sync.OnceValue(g.findTakenBack)
-	g.driverContext = sync.OnceValue(g.findDriverContext)
 	g.serve = sync.OnceValue(g.liftAll)
 	return &g
 }
@@ -121,7 +119,7 @@ func (g *Group) liftAll() formulaset.Set {
 		switch {
 		case !c.IsLimit():
 		case g.isAsStored:
-			set[i] = g.addDriverContext(formulaset.Warn(c))
+			set[i] = g.addDriverChange(formulaset.Warn(c))
 		default:
 			set[i] = g.lift(c, lacks)
 		}
@@ -201,7 +199,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	c = formulaset.Add(c, "slack", float64(g.findNewNoise()))
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
 	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
-	c = g.addDriverContext(c)
+	c = g.addDriverChange(c)
 	return formulaset.WithWarnings(c, g.advise(warnings.With(g.findOverCard(c))))
 }
 

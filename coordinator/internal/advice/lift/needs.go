@@ -28,8 +28,8 @@ type lack struct {
 
 // findLack is the only test for "too low". A piece is too low if it lies below what one of its sizes needs, without any
 // margin. It then lacks all the way up to that size's quota. Of a reserve, the part inside the allocator counts.
-// growth is how much each boundary has grown since the fit.
-func findLack(c proto.Coefficients, needs []need, growth proto.Bytes) (most lack) {
+// increaseAt says how much a boundary has grown since the fit.
+func findLack(c proto.Coefficients, needs []need, increaseAt func(proto.Bytes) proto.Bytes) (most lack) {
 	context := formulaset.Context(c)
 	for _, n := range needs {
 		if !c.Domain.Contains(n.SeqLen, n.Batch) {
@@ -37,7 +37,7 @@ func findLack(c proto.Coefficients, needs []need, growth proto.Bytes) (most lack
 		}
 		gives := c.Bytes(n.SeqLen, n.Batch) - context
 		if n.isOfFit {
-			gives -= growth
+			gives -= increaseAt(n.Bytes)
 		}
 		if missing := (n.Cap - gives).RoundUp(proto.MiB); gives < n.Bytes && missing > most.bytes {
 			most = lack{n, missing}
@@ -48,8 +48,11 @@ func findLack(c proto.Coefficients, needs []need, growth proto.Bytes) (most lack
 
 // findOwnLack is findLack for one of the fit's own pieces, which is served with the increase.
 func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
-	return findLack(formulaset.Add(c, "slack", float64(g.growth())), needs, g.growth())
+	return findLack(formulaset.Add(c, "slack", float64(g.growth())), needs, g.growthAt)
 }
+
+// growthAt is the job's growth as findLack takes it. Unlike another driver's increase, it is the same at every size.
+func (g *Group) growthAt(proto.Bytes) proto.Bytes { return g.growth() }
 
 // listNeeds returns the needs that may lie above the fit's pieces: those that it has stored, those that runs show, and
 // those around the runs that have exceeded what it knew. A piece rises with an increase at least as much as any need
@@ -177,7 +180,7 @@ func (g *Group) listNeedsOfOldFit(pinned proto.Coefficients) (needs []need) {
 	margin := proto.MiB - 1 // amounts are whole MiB
 	if g.findContextLack(pinned) == 0 {
 		smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - context
-		margin = max(margin, sizing.Script.ShareOf(smallest-g.growth()))
+		margin = max(margin, sizing.Script.ShareOf(smallest-g.growth()-g.findDriverInside(pinned)))
 	}
 	for _, piece := range g.Serve().Target(pinned.Target) {
 		for _, size := range listSharedCorners(pinned.Domain, piece.Domain) {
@@ -205,8 +208,10 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 		return 0
 	}
 	if len(g.Needs()) == 0 {
-		return findLack(pinned, g.listNeedsOfOldFit(pinned), g.growth()).bytes
+		return findLack(pinned, g.listNeedsOfOldFit(pinned), g.growthAt).bytes
 	}
-	needs := g.listNeedsOfPin(pinned, g.growth() > 0)
-	return findLack(pinned, needs, g.growth()).bytes + g.findContextLack(pinned)
+	change, _ := g.findDriverChange()
+	increaseAt := func(boundary proto.Bytes) proto.Bytes { return g.growth() + change.InsideAt(boundary) }
+	needs := g.listNeedsOfPin(pinned, increaseAt(0) > 0)
+	return findLack(pinned, needs, increaseAt).bytes + g.findContextLack(pinned)
 }

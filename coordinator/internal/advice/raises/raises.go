@@ -3,7 +3,7 @@
 //
 // A quota gets all of them. A check run gets those up to OtherCard, since it tests the results as they were measured.
 // A fit gets those up to Margins. When a formula is served, package lift uses this package's FindGPUChange and
-// FindLargerContext for the last two, since they read no traces.
+// FindDriverChange for the last two, since they read no traces.
 //
 // To add a raise, write a function and give it a Step. A new margin is instead a rule in package sizing, which
 // reads the evidence that package boundary describes. Fits include it, and store it with their needs.

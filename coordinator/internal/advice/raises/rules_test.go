@@ -67,8 +67,8 @@ func TestEachRaise(t *testing.T) {
 			alone.WithGPUs(viewtest.GPU{MoreContext: 64}), own, "1010 1790 out_of_date",
 		},
 		{
-			"not what only another size has held more under a driver",
-			advicetest.Swept(cell, other, other.Under(next, 48)), next, "1010 1726",
+			"a driver under which another size held 48 MiB more outside",
+			advicetest.Swept(cell, other, other.Under(next, 48)), next, "1010 1774",
 		},
 		{"no saving under another driver", advicetest.Swept(cell, other, other.Under(next, -48)), next, "1010 1726"},
 	} {

@@ -238,6 +238,9 @@ func TestSeveralDrivers(t *testing.T) {
 	beside := func(newer ...*registry.Record) quota.Adviser { return fleetOf(slices.Concat(old, newer)...) }
 	next := underDriver("590.1")
 	rollout := beside(cell(100, 1, next, recorded(740), onTorch("2.9.0"), certified(1320), noRetryFrom(1500), lastRun(func(r *registry.Run) { r.Meters.DeviceTotal = new(23950 * mib) })))
+	between := func(at50, at100 int) quota.Adviser {
+		return beside(cell(70, 1, certified(1000)), cell(50, 1, next, recorded(700), certified(at50)), cell(100, 1, next, recorded(700), certified(at100)))
+	}
 	online := rollout
 	online.Agents = func() []proto.AgentInfo {
 		return []proto.AgentInfo{{Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: ownGPU, Driver: "580.1"}},
@@ -246,20 +249,22 @@ func TestSeveralDrivers(t *testing.T) {
 	all := driver("all")
 	checkAnswers(t, []question{
 		{"measured under both", rollout, job(100, 1, all), "boundary 1320 1334 2090"},
-		{"a smaller size gets nothing of that change", rollout, job(50, 1, all), "boundary 800 808 1524"},
-		{"nor does a larger one", rollout, job(200, 1, all), "boundary 3300 3334 4050"},
+		{"a smaller size gets the whole change", rollout, job(50, 1, all), "boundary 800 828 1584"},
+		{"a larger size gets it scaled without the weights", rollout, job(200, 1, all), "boundary 3300 3394 4150"},
 		{"for the process", rollout, job(200, 1, all, process), ""},
 		{"a short version", rollout, job(100, 1, driver("590")), "boundary 1320 1334 2090"},
 		{"an unmeasured driver", beside(), job(100, 1, driver("580.1,600.1")), "boundary 1300 1314 2030"},
 		{"only drivers in service", online, job(100, 1, all), "boundary 1300 1314 2030"},
 		{"one needs more inside, the other outside", beside(cell(100, 1, next, recorded(800), certified(1200))), job(100, 1, all), "boundary 1300 1314 2130"},
 		{"a saving is not passed on", beside(cell(100, 1, next, recorded(600), certified(1200))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
-		{
-			"another workload's change is not passed on",
-			beside(cell(9, 1, ofWorkload("other"), certified(500)), cell(9, 1, ofWorkload("other"), next, certified(520))),
-			job(200, 1, all),
-			"boundary 3300 3334 4050",
-		},
+		{"the largest pair gives the scale", beside(cell(50, 1, next, recorded(700), certified(830)), cell(100, 1, next, recorded(700), certified(1320))), job(200, 1, driver("590")), "boundary 3300 3394 4110"},
+		{"a size between two pairs gets the larger pair's change", between(810, 1340), job(70, 1, driver("590")), "boundary 1000 1050 1766"},
+		{"or the smaller pair's, if that is more", between(840, 1310), job(70, 1, driver("590")), "boundary 1000 1050 1766"},
+		{"a pair that needs only the weights", fleetOf(cell(1, 1, recorded(700), certified(300)), cell(200, 1, certified(3300)), cell(1, 1, next, recorded(700), certified(320))), job(200, 1, driver("590")), "boundary 3300 3554 4270"},
+		{"only the context is known", beside(cell(70, 1, next, recorded(740))), job(200, 1, driver("590")), "boundary 3300 3334 4090"},
+		{"pairs of process limits", fleetOf(cell(100, 1, ofProcess, recorded(700), certified(2000)), cell(50, 1, ofProcess, recorded(700), certified(1500)),
+			cell(100, 1, ofProcess, next, recorded(740), certified(2060))), job(50, 1, driver("590"), process), "boundary 1500 828 1584"},
+		{"another workload's change is not scaled", beside(cell(9, 1, ofWorkload("other"), certified(500)), cell(9, 1, ofWorkload("other"), next, certified(520))), job(200, 1, all), "boundary 3300 3354 4070"},
 		{
 			"an untested estimate of its own gives way to a run under another driver",
 			beside(cell(300, 1, next, recorded(700), certified(2000))),
@@ -268,6 +273,9 @@ func TestSeveralDrivers(t *testing.T) {
 		},
 		{"a loose answer of its own that is higher", beside(cell(300, 1, next, recorded(700), certified(9000))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
 		{"a failure of its own", beside(cell(300, 1, next, recorded(700), certified(9000)), cell(200, 1, next, failedAt(9998))), job(200, 1, driver("590")), "neighbour 10000 15474 16190"},
+		{"the older driver lacks a recording", fleetOf(cell(100, 1, certified(1300)), cell(200, 1, certified(3300)), cell(100, 1, next, recorded(740), certified(1320))), job(200, 1, all), "boundary 3300 3386 0"},
+		{"the newer driver lacks a recording", beside(cell(100, 1, next, certified(1320))), job(100, 1, all), "boundary 1300 1334 2050"},
+		{"the larger of two changes at one size", beside(cell(50, 2, certified(1300)), cell(50, 2, next, certified(1310)), cell(100, 1, next, certified(1320))), job(200, 1, driver("590")), "boundary 3300 3394 4110"},
 		{"the smaller card and the higher limit without retries", beside(cell(100, 1, next, recorded(700), certified(1200), noRetryFrom(1500), lastRun(func(r *registry.Run) { r.Meters.DeviceTotal = new(23950 * mib) }))), job(100, 1, all), "boundary 1300 1314 2030"},
 		{"a driver with only a formula", withFormulas(beside(), 1, linear("cap", 4000, 2, func(c *proto.Coefficients) { c.Group.Driver = "590.1" })), job(400, 1, driver("590")), "coefficients 4800 4800 0"},
 		{"the most drivers", rollout, job(100, 1, driver(strings.Repeat("580,", 32))), "boundary 1300 1314 2030"},
