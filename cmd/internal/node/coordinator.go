@@ -79,11 +79,7 @@ func (a *Process) RunCoordinator(
 	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, file, fleet))
 	monitor.Add(newTokensCheck(node), newTokenFileCheck(me.ID, tokens))
 	local := newReplica(node, fleet)
-	settings := coordinator.Config{
-		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},
-		ForgetOfflineAfter: fleet.Cluster.ForgetOfflineAfter,
-	}
-	service, err := coordinator.New(settings,
+	service, err := coordinator.New(serviceConfig(fleet),
 		coordinator.Deps{Registry: local, Queue: q, Traces: store, Garbage: store, Log: log, Metrics: reg})
 	if err != nil {
 		return err
@@ -116,6 +112,13 @@ func (a *Process) RunCoordinator(
 		node.Wait,
 		func(ctx context.Context) error { return local.awaitLeader(ctx, ready) },
 	)
+}
+
+func serviceConfig(fleet *config.Fleet) coordinator.Config {
+	return coordinator.Config{
+		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},
+		ForgetOfflineAfter: fleet.Cluster.ForgetOfflineAfter,
+	}
 }
 
 // RaftConfig returns the settings of a raft node, without TLS.

@@ -27,7 +27,7 @@ func (r *reading) add(c *cobra.Command) {
 	for name, help := range map[string]string{
 		"gpu": "only this GPU model", "driver": "only this driver; all is safe under each", "workload": "only this workload",
 		"origin": "only measured, simulated or imported",
-		"torch": "only this PyTorch version", "chunk_size": "only this chunk size, 0 for none",
+		"torch":  "only this PyTorch version", "chunk_size": "only this chunk size, 0 for none",
 		"target": "only cap, reserve, allocated, reserved or process",
 	} {
 		r.filter[name] = c.Flags().String(strings.ReplaceAll(name, "_", "-"), "", help)

@@ -58,13 +58,7 @@ for half an hour or a little more, and says every 30 seconds what the process is
 				cfg.AgentArgs = append(cfg.AgentArgs, "--no-sandbox")
 			}
 			if cfg.Agent != devfleet.AgentSim {
-				for _, command := range commands {
-					cfg.AgentArgs = append(cfg.AgentArgs, "--command", command)
-				}
-				cfg.AgentArgs = append(cfg.AgentArgs, "--python", what.python)
-				if pythonPath != "" {
-					cfg.AgentArgs = append(cfg.AgentArgs, "--python-path", pythonPath)
-				}
+				cfg.AgentArgs = append(cfg.AgentArgs, listJobFlags(commands, what.python, pythonPath)...)
 			}
 			cfg.API = cli.Home
 			if err := cfg.Validate(); err != nil {
@@ -99,6 +93,18 @@ for half an hour or a little more, and says every 30 seconds what the process is
 	f.StringArrayVar(&commands, "command", nil, node.CommandUsage)
 	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu or virtual")
 	return c
+}
+
+// listJobFlags returns the flags that give an agent the user's jobs.
+func listJobFlags(commands []string, python, pythonPath string) (flags []string) {
+	for _, command := range commands {
+		flags = append(flags, "--command", command)
+	}
+	flags = append(flags, "--python", python)
+	if pythonPath != "" {
+		flags = append(flags, "--python-path", pythonPath)
+	}
+	return flags
 }
 
 // readSubmission reads the matrix in a file or, if there is no such file, the example of that name.
