@@ -10,7 +10,7 @@
 //	quota     answers how much memory a run needs
 //	api       is what people and programs ask
 //
-// The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as coordinator/internal/inventory decides.
+// The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as package inventory decides.
 // It follows the jobs' files and packages too (jobs.go, spotchecks.go), as the packages jobchange and jobstatus decide.
 //
 // Beside the loop are the entry points for people: Submit, Cancel, Repeat, Dismiss, Import, Retract,

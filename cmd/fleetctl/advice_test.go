@@ -46,7 +46,6 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --lengths one":                                                                                  `length 300, batch 1`,
 		"recommend --lengths equal --max-tokens-per-batch 1024 --json --margin 0":                                  `"alone_bytes": 12\d{9}\b`,
 		"recommend --lengths giant --card-memory 12GB":                                                             `1 of 3 .*gene_2 \(9000\).*fleetctl plan giant --card-memory 12GB`,
-		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2":                                             `^fleetctl: a limit on`,
 		"recommend --seq-len 9 --keep-results all":                                                                 `--lengths FILE`,
 		"max-seq-len --gpu 5090 --json":                                                                            `"value": 84\d,\s+"given_bytes": 33617346560`,
 		"max-seq-len --card-memory 32GB --json":                                                                    `"value": 83\d,\s+"given_bytes": 33617346560`,
@@ -58,7 +57,6 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --seq-len 400 --batch 8 --gpu 5080":                                                             `MiB with batch 2,`,
 		"recommend --seq-len 2600 --gpu 5090":                                                                      `with the remedy, the job fits cards of 80 GB`,
 		"recommend --lengths equal --max-tokens-per-batch 1024 --card-memory 9900MiB --chunk-size 64" + expandable: `one input at a time, about \d+ % slower`,
-		"max-seq-len --gpu Voodoo":                                                                                 `RTX 5090.*--card-memory`,
 		"replicas --gpu 5090 --seq-len 480,500 --json":                                                             `"replicas": 1,`,
 		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":                                               `"replicas": 2,`,
 
@@ -66,6 +64,9 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --seq-len 384 --explain":  `after .cuda\(\): 14\d{3} MiB.*never call .half\(\): 17\d{3} MiB`,
 		"max-seq-len --gpu T4 --explain":     `after .cuda\(\): about 53\d\n`,
 		"recommend --seq-len 100 --gpu 4060": `fits cards of 10 GB .*not even\s+the model's weights fit`,
+
+		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2": `^fleetctl: a limit on`,
+		"max-seq-len --gpu Voodoo":                                     `RTX 5090.*--card-memory`,
 	} {
 		got := askQuota(t, args)
 		isBrief := !strings.Contains(args, "--json") && !strings.Contains(args, "--explain")

@@ -42,8 +42,12 @@ func namedTests() map[string][3]string {
 		"go test ./coordinator/internal/envelope": {
 			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
 		},
-		"fleetctl internal virtual":                       {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`}, // the same virtual GPU; no test runs this command
-		"go test -tags long ./coordinator/tools/foldplan": {"../../coordinator/tools/foldplan", "TestFolderFoldsAndResumes", "func "},
+		"fleetctl internal virtual": { // the same virtual GPU; no test runs this command
+			fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`,
+		},
+		"go test -tags long ./coordinator/tools/foldplan": {
+			"../../coordinator/tools/foldplan", "TestFolderFoldsAndResumes", "func ",
+		},
 		"go test -tags long,nightly -run Attention": {
 			"../../internal/bundled/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func ",
 		},

@@ -64,7 +64,8 @@ func TestProgramRefusesWhatItCannotKnow(t *testing.T) {
 	if _, stderr, code := fleetctl(t, build...); code != 0 {
 		t.Fatal(stderr)
 	}
-	other, scaling := "../../internal/memory/allocator/testdata/other/", "../../internal/memory/allocator/testdata/scaling/"
+	other := "../../internal/memory/allocator/testdata/other/"
+	scaling := "../../internal/memory/allocator/testdata/scaling/"
 	for name, c := range map[string]struct {
 		args []string
 		says string

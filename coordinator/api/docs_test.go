@@ -93,7 +93,10 @@ func (c *cluster) may(method, url string, token secret.Text) bool {
 func TestDocumentListsCodes(t *testing.T) {
 	text := apiDocument(t)
 	n := 0
-	for file, pattern := range map[string]string{"errors.go": `Code\w+\s+= "(\w+)"`, "../../internal/answers/answer/question.go": `Code = "(\w+)"`} {
+	for file, pattern := range map[string]string{
+		"errors.go": `Code\w+\s+= "(\w+)"`,
+		"../../internal/answers/answer/question.go": `Code = "(\w+)"`,
+	} {
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -172,7 +175,10 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 	for schema, fields := range map[string]string{
 		"Recommendation": "applied_index age_seconds role origin domain reasons",
 		"Largest":        "applied_index age_seconds role at",
-		"Replicas":       "applied_index age_seconds role at", "SweepComparison": "applied_index age_seconds role basis",
+		"Replicas":       "applied_index age_seconds role at",
+
+		"SweepComparison": "applied_index age_seconds role basis",
+
 		"SweepReport": "applied_index age_seconds role origin", "Coefficients": "origin domain",
 		"BoundaryEntry": "origin",
 	} {

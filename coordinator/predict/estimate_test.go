@@ -16,7 +16,8 @@ import (
 func TestCommandIsEstimatedFromBatches(t *testing.T) {
 	var runs []memorymodel.Recording
 	for _, batch := range []int{16, 24, 32, 1000} {
-		rec, err := trace.Open(fmt.Sprintf("../../internal/memory/allocator/testdata/scaling/resnet18amp-%d.parquet", batch), trace.MostUsed)
+		const form = "../../internal/memory/allocator/testdata/scaling/resnet18amp-%d.parquet"
+		rec, err := trace.Open(fmt.Sprintf(form, batch), trace.MostUsed)
 		if err != nil {
 			t.Fatal(err)
 		}

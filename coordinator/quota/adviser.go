@@ -1,9 +1,9 @@
 // Package quota answers "how much GPU memory does this job need?" from a fleet's registry or from the built-in
 // measurements. Each answer names its evidence and its margins. The package reads no clock and no file.
 //
-// It is the public face of coordinator/internal/advice. There, boundary finds what a size needs, raises adds what has been seen
-// since, sizing adds the margins, and answer defines the documents. In coordinator/internal, largest searches for the
-// largest size and remedy suggests changes.
+// It is the way into coordinator/internal/advice. There, boundary finds what a size needs, and raises adds what has
+// been seen since and the margins of package sizing. In coordinator/internal, largest searches for the largest size and
+// remedy suggests changes. Package answer defines the documents.
 //
 // Start reading at Adviser.Answer, which the API calls.
 package quota

@@ -21,7 +21,8 @@ func CurveOf(c proto.Coefficients) (fit.Model, error) {
 		Terms:          lists.Map(c.Terms, func(t proto.Term) fit.Term { return fit.Term(t) }),
 	}
 	if len(m.Terms) == 0 {
-		return m, errors.New("are empty (no terms), so nothing can be predicted: create them again with fleetctl fit runs")
+		return m, errors.New("are empty (no terms), so nothing can be predicted: " +
+			"create them again with fleetctl fit runs")
 	}
 	if len(c.Model) > 0 && string(c.Model) != "null" {
 		var stored fit.Model

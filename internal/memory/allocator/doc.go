@@ -22,6 +22,6 @@
 // # Where the code is
 //
 // This package only gives public names to two others, whose comments explain the methods and document the fields.
-// internal/memory/allocator/internal/caching is the allocator with its replays and searches. internal/memory/allocator/internal/family holds the
-// memory models, and builds on caching. The exported fields and methods of every type named here are public API.
+// Below its folder internal, caching is the allocator with its replays and searches. Package family holds the memory
+// models, and builds on caching.
 package allocator

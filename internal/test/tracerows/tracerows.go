@@ -1,4 +1,4 @@
-// Package tracerows reads recorded traces for the tests inside internal/memory/allocator/internal. They cannot use the product's
+// Package tracerows reads recorded traces for the tests of caching and family. They cannot use the product's
 // codec, storage/trace, because it imports the packages that they test.
 package tracerows
 
