@@ -152,7 +152,13 @@ var mayAlwaysDiffer = []intention{
 }
 
 // sinceLastRelease has the further ways in which this release is meant to differ from the last one.
-var sinceLastRelease = []intention{}
+var sinceLastRelease = []intention{
+	{
+		`: a field is gone: .*\.(card_bytes|survive_bytes|margin_why|split|notes|at_most|bands_known|carried)\b`,
+		"it only repeated another field",
+	},
+	{`: a field is gone: \.(checked|fit)\.`, "the reasons and the pieces say that"},
+}
 
 // explainDifference returns "" unless a kind of difference is intended.
 func explainDifference(kind string) string {
