@@ -149,6 +149,7 @@ type intention struct{ kind, why string }
 // mayAlwaysDiffer holds for any two builds. No pin's amount may move, even if it is not trusted.
 var mayAlwaysDiffer = []intention{
 	{`^untrusted (quota|formula): (an amount|a reason)`, "only who asks for an estimate gets it"},
+	{`^untrusted pin: a reason`, "its reasons compare it with the newest formula, which may be an estimate"},
 }
 
 // sinceLastRelease has the further ways in which this release is meant to differ from the last one.
