@@ -12,7 +12,7 @@ import (
 )
 
 // observeWithRepeats runs a task, and as many recordings after it as it takes to tell whether the job is changed by
-// its own output. Of the task's runs that have passed, it returns the one with the most tensors.
+// its own output. Of the task's runs that have passed, it returns the one with the most tensors, and the cost of all.
 func (a *Agent) observeWithRepeats(
 	ctx context.Context, task proto.Task, on probe.Description, copyID proto.CopyID,
 ) (probe.Observation, error) {
@@ -23,14 +23,16 @@ func (a *Agent) observeWithRepeats(
 	run, _ := a.describeRun(task, on, seen)
 	highest := run.Peak
 	first := seen
+	spent := costOf(first)
 	trial := a.leftovers.Begin(task, copyID, run)
 	isEdited := wasEditedUnder(first)
 	for !isEdited && trial.NeedsRun() {
 		a.log.Info("repeating a recording that has left files", "task", task.ID, "cell", trial.Task.CellID)
 		again, err := a.observe(ctx, trial.Task, on)
+		spent = spent.plus(costOf(again))
 		later, verdict := a.describeRun(trial.Task, on, again)
 		if err != nil || verdict == proto.VerdictElsewhere { // the task comes again, and the trial goes on then
-			return again, err
+			return spent.chargeTo(again), err
 		}
 		isEdited = wasEditedUnder(again) || haveOtherVersions(first, again)
 		trial.Add(later)
@@ -50,7 +52,26 @@ func (a *Agent) observeWithRepeats(
 		a.log.Warn("a job is changed by its own output", "workload", task.Cell.Workload.Name,
 			"files", habits.Leftovers, "removed", habits.Removed)
 	}
-	return seen, nil
+	return spent.chargeTo(seen), nil
+}
+
+// cost is what some runs have taken together.
+type cost struct {
+	runs    int
+	seconds float64
+}
+
+func costOf(seen probe.Observation) cost {
+	return cost{seen.Evidence.CountRuns(), seen.Evidence.Seconds}
+}
+
+func (c cost) plus(other cost) cost { return cost{c.runs + other.runs, c.seconds + other.seconds} }
+
+// chargeTo returns an observation with this cost in place of its own.
+func (c cost) chargeTo(seen probe.Observation) probe.Observation {
+	seen.Evidence.Runs = c.runs
+	seen.Evidence.Seconds = c.seconds
+	return seen
 }
 
 // wasEditedUnder reports whether somebody else has changed a part of the job after the run had read it.

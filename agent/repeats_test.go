@@ -24,7 +24,9 @@ func TestARecordingThatLeavesFilesIsRepeatedAndReportsItsHighestRun(t *testing.T
 		inFleet(t, func(f *fleet) {
 			f.card.run = func(_ context.Context, task proto.Task) (probe.Observation, error) {
 				seen := passed(task)
+				seen.Evidence.Seconds = 10
 				if len(f.ran()) == 1 {
+					seen.Evidence.Runs = 2 // the prober's own comparison
 					seen.Files.Left = c.left
 				} else {
 					seen.Evidence.Meters.PeakAllocated = &c.later
@@ -40,6 +42,9 @@ func TestARecordingThatLeavesFilesIsRepeatedAndReportsItsHighestRun(t *testing.T
 			isHighest := *e.Meters.PeakAllocated == max(2*proto.GiB, c.later)
 			if len(f.ran()) != c.runs || !slices.Equal(e.Habits.Leftovers, c.leftovers) || !isHighest {
 				t.Errorf("%s: %d runs give %+v and %s", name, len(f.ran()), e.Habits, e.Meters.PeakAllocated)
+			}
+			if e.CountRuns() != c.runs+1 || e.Seconds != float64(10*c.runs) {
+				t.Errorf("%s: %d calls of the prober count as %d runs of %v s", name, c.runs, e.Runs, e.Seconds)
 			}
 			a.stop()
 		})

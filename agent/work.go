@@ -199,9 +199,10 @@ func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Descri
 	seen, verdict, err := a.observeAndJudge(ctx, task, on, before)
 	if verdict.repeat {
 		a.log.Info("repeating a run that touched new files", "task", task.ID, "files", len(verdict.changed))
-		earlier := seen.Evidence.Habits
+		earlier := seen
 		seen, verdict, err = a.observeAndJudge(ctx, task, on, before)
-		seen.Evidence.Habits = seen.Evidence.Habits.WithFilesOf(earlier)
+		seen = costOf(earlier).plus(costOf(seen)).chargeTo(seen)
+		seen.Evidence.Habits = seen.Evidence.Habits.WithFilesOf(earlier.Evidence.Habits)
 	}
 	if err != nil || seen.Evidence.Manifest == nil {
 		return seen, err
@@ -210,7 +211,7 @@ func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Descri
 		a.lookAtJobs()
 		_, name := verdict.changed.Sorted()[0].Split()
 		if verdict.again {
-			return otherJob(name + " changed during the run; " + ignoreHint), nil
+			return costOf(seen).chargeTo(otherJob(name + " changed during the run; " + ignoreHint)), nil
 		}
 		return seen, fmt.Errorf("%w: %s", errEdited, name)
 	}

@@ -25,7 +25,7 @@ func (c *Coordinator) admitRun(ctx context.Context, result proto.Result) (proto.
 		if admitted.Conflict != "" {
 			logged.Outcome = proto.OutcomeWrongStack
 			logged.Why = admitted.Conflict
-			logged.Evidence = proto.Evidence{Seconds: result.Evidence.Seconds}
+			logged.Evidence = proto.Evidence{Seconds: result.Evidence.Seconds, Runs: result.Evidence.Runs}
 			return logged, nil
 		}
 		logged.Evidence.Copy = admitted.Copy

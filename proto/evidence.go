@@ -99,8 +99,14 @@ type Evidence struct {
 	// that says what to do; then nothing was learnt about the cell.
 	Fault string `json:"fault,omitempty"`
 	// Seconds is the time that the run occupied the card; for a simulated
-	// run it is the simulator's model of it.
+	// run it is the simulator's model of it. It is the sum over all Runs.
 	Seconds float64 `json:"seconds,omitempty"`
+	// Runs is how many times the agent started the job for this result, with repeats and comparisons. Agents before
+	// 0.15.0 leave it out, so read it with CountRuns.
+	Runs int `json:"runs,omitempty"`
+	// FreshBecause is one clause, of at most MaxFreshBecauseBytes, on why the job's runs cannot be forked from a warm
+	// interpreter. It is empty for a forked job, a built-in workload, and a run that was fresh only to be compared.
+	FreshBecause string `json:"fresh_because,omitempty"`
 	// Trace is the uploaded trace, TraceTruncated whether its start was lost.
 	Trace          *TraceRef `json:"trace,omitempty"`
 	TraceTruncated bool      `json:"trace_truncated,omitempty"`
@@ -115,6 +121,12 @@ type Evidence struct {
 	// Steps is set in the recordings of users' jobs that have passed, by agents that have AgentInfo.FindsSteps.
 	Steps *Steps `json:"steps,omitempty"`
 }
+
+// MaxFreshBecauseBytes bounds Evidence.FreshBecause.
+const MaxFreshBecauseBytes = 300
+
+// CountRuns returns Runs, or 1 if the agent did not say.
+func (e Evidence) CountRuns() int { return max(e.Runs, 1) }
 
 // Result carries a task's evidence and outcome back to the coordinator.
 type Result struct {

@@ -52,6 +52,17 @@ type RunProgress struct {
 	SecondsLeft float64 `json:"seconds_left,omitempty"`
 }
 
+// RunCount is how many times agents have started the job for a sweep. No run is in two of the counts.
+type RunCount struct {
+	Cells      int `json:"cells" doc:"The recordings and tests of the sweep's cells."`
+	Anchors    int `json:"anchors" doc:"The runs that tested a finished cell again, as an anchor."`
+	OtherSizes int `json:"other_sizes" doc:"The test runs at other sizes."`
+	Repeats    int `json:"repeats" doc:"The further runs that agents made to check one of those."`
+}
+
+// Total returns the number of all runs.
+func (c RunCount) Total() int { return c.Cells + c.Anchors + c.OtherSizes + c.Repeats }
+
 // ExtraRuns says why a sweep records sizes that it would usually predict from a few others.
 type ExtraRuns struct {
 	Cells      string `json:"cells" doc:"The cells that this is about, in words."`
@@ -86,7 +97,10 @@ type Report struct {
 	By        string `json:"by,omitempty" doc:"The name of the submitter's token."`
 	PolicyGPU string `json:"policy_gpu,omitempty" doc:"The one GPU model that the sweep's rollout policy covers; absent if it covers all."`
 	// Runs is absent unless the sweep is running.
-	Runs RunProgress `json:"runs,omitzero"`
+	Runs     RunProgress `json:"runs,omitzero"`
+	RunCount RunCount    `json:"run_count,omitzero" doc:"The runs that the sweep has taken so far."`
+	// FreshBecause is that of the Evidence of the sweep's newest run that has one.
+	FreshBecause string `json:"fresh_because,omitempty" doc:"Why each run of the job starts a new interpreter."`
 	// ExtraRuns is filled in by the coordinator that answers.
 	ExtraRuns []ExtraRuns `json:"extra_runs,omitempty" doc:"Why the sweep needs more recordings than usual."`
 	// Backlog and Comparison are filled in by the coordinator that answers.

@@ -112,7 +112,8 @@ func (m *Machine) takeResultLocked(cmd *TakeResult) Reply {
 			Agent: result.Agent, Stack: result.Stack, Card: result.Card, Meters: result.Evidence.Meters,
 			Seconds: result.Evidence.Seconds, Trace: result.Evidence.Trace, AppliedTime: m.v.AppliedTime, Index: m.v.AppliedIndex,
 			Copy: result.Evidence.Copy, Allocations: result.Evidence.Allocations, Habits: result.Evidence.Habits,
-			Steps: result.Evidence.Steps,
+			Steps: result.Evidence.Steps, Repeats: result.Evidence.CountRuns() - 1,
+			FreshBecause: result.Evidence.FreshBecause,
 		})
 	})
 	return Reply{Accepted: true}

@@ -65,4 +65,16 @@ var features = []feature{
 		drop:      func(c *Command) { edit(&c.SetPrediction).Prediction.LargestWorkspace = 0 },
 		inRecord:  func(r *Record) bool { return r.Prediction != nil && r.Prediction.LargestWorkspace > 0 },
 	},
+	{
+		name: "counts of repeated runs", format: 14,
+		inCommand: func(c Command) bool { return c.evidence().Runs != 0 },
+		drop:      func(c *Command) { edit(&c.TakeResult).Result.Evidence.Runs = 0 },
+		inRun:     func(r *Run) bool { return r.Repeats != 0 },
+	},
+	{
+		name: "reasons for fresh runs", format: 14,
+		inCommand: func(c Command) bool { return c.evidence().FreshBecause != "" },
+		drop:      func(c *Command) { edit(&c.TakeResult).Result.Evidence.FreshBecause = "" },
+		inRun:     func(r *Run) bool { return r.FreshBecause != "" },
+	},
 }

@@ -77,6 +77,9 @@ type Run struct {
 	Allocations string       `json:"allocations,omitempty"`
 	Habits      proto.Habits `json:"habits,omitzero"`
 	Steps       *proto.Steps `json:"steps,omitempty"`
+	// Repeats is how many more times than once the agent started the job for this result. Seconds covers them all.
+	Repeats      int    `json:"repeats,omitempty"`
+	FreshBecause string `json:"fresh_because,omitempty"`
 }
 
 // OpenTask is a task that was issued and has no accepted result yet.

@@ -23,13 +23,15 @@ func UsableHabits(sent proto.Habits) (usable proto.Habits) {
 	return usable
 }
 
-func usableName(name string) string {
-	name = strings.ToValidUTF8(name[:min(len(name), proto.MaxHabitNameBytes)], "?")
+func usableName(name string) string { return usableText(name, proto.MaxHabitNameBytes) }
+
+func usableText(text string, maxBytes int) string {
+	text = strings.ToValidUTF8(text[:min(len(text), maxBytes)], "?")
 	printable := func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return '?'
 	}
-	return strings.Map(printable, name)
+	return strings.Map(printable, text)
 }

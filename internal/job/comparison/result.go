@@ -70,7 +70,8 @@ func timeOf(rec *registry.Record, run *registry.Run) time.Duration {
 	if rec.Key.Origin != proto.OriginMeasured {
 		return 0
 	}
-	return time.Duration(cmp.Or(run.Meters.ForwardSeconds, run.Seconds) * float64(time.Second))
+	seconds := cmp.Or(run.Meters.ForwardSeconds, run.Seconds/float64(1+run.Repeats))
+	return time.Duration(seconds * float64(time.Second))
 }
 
 // A cache fills the card if it takes fullShare of it, and at least cacheFactor times what the job needs.
