@@ -87,7 +87,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 // settlesItsSize reports whether a recorded cell makes a check run of its size useless. A recording that cannot be
 // replayed does not tell which side of a jump its size is on, so the search for the jump may still need that size.
 func (f *Fit) settlesItsSize(rec *registry.Record) bool {
-	_, err := allocator.SettingsFromEnv(rec.Cell.AllocatorEnv())
+	_, err := allocator.SettingsFromEnv(rec.ReplayedCell().AllocatorEnv())
 	canBeReplayed := err == nil
 	return canBeReplayed || !f.answers.Models.IsInGap(sizeOf(rec))
 }

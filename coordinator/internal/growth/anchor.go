@@ -79,7 +79,7 @@ func (d *Detector) findAnchor(r *registry.Record, now round) *registry.Record {
 	}
 	size := facts.Size{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch}
 	on := old[0].stack
-	on.rounding = describeRounding(&r.Cell)
+	on.rounding = describeRounding(r.ReplayedCell())
 	hasOldSizeRun := j.repeatedTokens[j.current] >= min(countTokens(size), countTokens(old[0].Size))
 	if hasOldSizeRun || j.findOldPeak(on, size) > 0 {
 		return nil

@@ -81,7 +81,7 @@ func (d *Detector) readRun(
 		job:     d.jobOf(r),
 		Size:    facts.Size{SeqLen: c.SeqLen, Batch: c.Batch},
 		cell:    r.Key.Cell,
-		stack:   stack{c.GPU, run.Stack.Torch, run.Stack.CUDA, describeRounding(c)},
+		stack:   stack{c.GPU, run.Stack.Torch, run.Stack.CUDA, describeRounding(r.ReplayedCell())},
 		task:    run.Task,
 		index:   run.Index,
 		counts:  run.Index >= d.view.Inventory.Increases.NewestOf(r.Key.Origin, c).Index,
@@ -152,7 +152,7 @@ func isWhole(c *proto.Cell, run *registry.Run) bool {
 }
 
 // describeRounding returns a cell's allocator settings if they may round its tensors up, and otherwise "".
-func describeRounding(c *proto.Cell) string {
+func describeRounding(c proto.Cell) string {
 	if len(c.Env) == 0 {
 		return ""
 	}

@@ -68,6 +68,24 @@ func TestAJobWithUnevenStepsGetsAMarginInQuotasAndFormulas(t *testing.T) {
 	}
 }
 
+func TestAFormulasMarginForUnevenStepsGoesByTheJobsOwnSettings(t *testing.T) {
+	t.Parallel()
+	capUnder := func(env string) proto.Bytes {
+		r := reachUpTo(NewToyRig(t, sim.Driver), proto.MaxSeqLen)
+		r.Toy.OwnSettings = func(proto.Cell) string { return "max_split_size_mb:512" }
+		r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]" + env})
+		piece, isFound := PieceAt(r.ToyAnswers().Caps(sim.Driver), ofLength(48))
+		if !isFound {
+			t.Fatalf("no formula with %q", env)
+		}
+		return piece.Bytes(48, 1)
+	}
+	replaced := capUnder(", env: [{PYTORCH_CUDA_ALLOC_CONF: '" + expandableSegments + "'}]")
+	if want := capUnder(""); replaced != want {
+		t.Errorf("under settings that the job replaces, its cap is %s, want %s", replaced, want)
+	}
+}
+
 func TestAJobWhoseMemoryRisesSaysSo(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)

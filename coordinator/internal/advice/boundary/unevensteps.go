@@ -13,7 +13,7 @@ func (q *Query) AllowForUnevenSteps(f Finding) Finding {
 		return f
 	}
 	rest := f.SizingEvidence().AllocatorNeed() - q.Summary.Weights()
-	wanted := proto.Bytes(sizing.ShareForUnevenSteps(q.Models.Settings.Expandable) * float64(rest))
+	wanted := proto.Bytes(q.Models.Settings.ShareForUnevenSteps() * float64(rest))
 	more := wanted.RoundUp(proto.DefaultStep) - sizing.Margins(f.Margins).Total(sizing.InputOrders)
 	if more <= 0 {
 		return f

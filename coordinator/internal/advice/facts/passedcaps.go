@@ -27,7 +27,7 @@ func (f *Fact) ListUnrefusedTraces() []proto.Digest {
 
 // MayBeReplayed reports whether the cell has a trace of the caching allocator. The store may still have lost it.
 func (f *Fact) MayBeReplayed() bool {
-	_, err := allocator.SettingsFromEnv(f.Cell.AllocatorEnv())
+	_, err := allocator.SettingsFromEnv(f.ReplayedCell().AllocatorEnv())
 	return err == nil && len(f.ListUnrefusedTraces()) > 0
 }
 

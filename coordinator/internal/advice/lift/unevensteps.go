@@ -1,9 +1,8 @@
 package lift
 
 import (
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
-	"github.com/oomfleet/oomfleet/internal/memory/allocator"
-	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -13,7 +12,6 @@ func (g *Group) allowForUnevenSteps(c proto.Coefficients) proto.Coefficients {
 	if !known.MayHaveUnevenSteps() {
 		return c
 	}
-	env := proto.Cell{Env: c.Group.Env}.AllocatorEnv()
-	settings, _ := allocator.SettingsFromEnv(env) // after an error, the defaults get the larger margin
-	return formulaset.AddShare(c, sizing.ShareForUnevenSteps(settings.Expandable), known.Summary.Weights())
+	settings, _ := models.ReadSettings(known, true) //nolint:errcheck // unknown settings get the larger margin
+	return formulaset.AddShare(c, settings.ShareForUnevenSteps(), known.Summary.Weights())
 }
