@@ -27,7 +27,8 @@ func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 		howFar = fmt.Sprintf("came only to length %d", short.Reached)
 	}
 	return newf(warning.FellShort, "%s, %s %s, so a real run may need far more: for the sweep, have it pad every "+
-		"input to the full length, as with --pad_to_max_length True or padding=\"max_length\", and submit its matrix "+
+		"input to the full length, by an option or parameter with \"pad\" in its name, such as "+
+		"--pad_to_max_length True, so that its answers get a margin for runs that do not pad, and submit its matrix "+
 		"again; if it never takes longer inputs, sweep only the lengths that it reaches", where, steps, howFar)
 }
 

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -46,18 +45,14 @@ func (t *Table) RisesWithSteps() bool {
 	return t.Cells.Overview().Any(func(t *Traits) bool { return t.rises })
 }
 
-// paddingFlag matches one by which a command pads to the full length. Its real runs may well leave it out.
-var paddingFlag = regexp.MustCompile(`--pad([\w-]*[-_= ]max|\s|$)`)
-
 // MayHaveUnevenSteps reports whether the job's real runs may have steps of different sizes. All sweeps of its name
 // count, since one that pads is usually made for a job that does not.
 func (k *Knowledge) MayHaveUnevenSteps() bool {
 	if !k.Cells.Overview().Any(func(t *Traits) bool { return t.hasSteps }) {
 		return false
 	}
-	command, _ := k.Group.Workload.Command()
 	isUneven := func(t *Table) bool { return t.Cells.Overview().Any(func(t *Traits) bool { return t.isUneven }) }
-	return paddingFlag.MatchString(command) ||
+	return mentionsPadding(k.Group.Workload.Params) || mentionsPadding(k.Env) ||
 		slices.ContainsFunc(k.reader.Tables(k.Origin, k.Group.Workload.Name), isUneven)
 }
 
