@@ -3,6 +3,7 @@
 package toyfleet
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -46,6 +48,27 @@ func TestWorkspacesAreLeftOutOnlyIfTheJobCanDoWithoutThem(t *testing.T) {
 			if slices.ContainsFunc(reasons, saysAdaptive) == c.needsWorkspaces {
 				t.Errorf("%s: an answer has the reasons %v", name, reasons)
 			}
+		}
+	}
+}
+
+func TestAQuotaKeepsItsMarginForLeapsWhileTheMemoryModelCannotBeRead(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Convolutions = Convolutions{Network: UNet, Seed: 9}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [256, 384, 512], batch: 4", Search: "checks: 4"})
+	without := r.ToyAnswers()
+	without.Library.Family = func(proto.Digest) (*allocator.Family, error) {
+		return nil, errors.New("the trace store does not answer")
+	}
+	caps := r.ToyAnswers().Caps(answer.AllDrivers)
+	for _, length := range []int{270, 300, 410, 470} {
+		size := facts.Size{SeqLen: length, Batch: 4}
+		a, err := without.Quota(answer.AllDrivers, size)
+		r.Must(err)
+		piece, _ := PieceAt(caps, size)
+		if want := piece.Bytes(length, 4); !a.Trusted || a.AllocatorCap < want {
+			t.Errorf("length %d gets %s, and the formula gives %s: %v", length, a.AllocatorCap, want, a.Reasons)
 		}
 	}
 }

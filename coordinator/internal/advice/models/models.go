@@ -207,10 +207,11 @@ func (s *Set) trusts(c candidate) (bool, error) {
 	if isTrusted, isKnown := s.Cache.verdicts.Get(key); isKnown {
 		return isTrusted, nil
 	}
+	leaps, errLeaps := s.findLeaps(c)
 	var seen seenCells
 	for _, among := range key.cells {
 		if seen.isEmpty() {
-			seen = s.listSeen(c, among)
+			seen = s.listSeen(c, leaps, among)
 		}
 	}
 	if seen.isEmpty() {
@@ -233,7 +234,9 @@ func (s *Set) trusts(c candidate) (bool, error) {
 	if errLoad != nil || wasStopped { // such a verdict lacks some comparisons
 		return false, cmp.Or(errLoad, allocator.ErrStopped)
 	}
-	s.Cache.verdicts.Put(key, isTrusted, 0, cache.Limit{Values: mostVerdicts})
+	if errLeaps == nil { // otherwise cached replays were compared without the allowance for leaps
+		s.Cache.verdicts.Put(key, isTrusted, 0, cache.Limit{Values: mostVerdicts})
+	}
 	return isTrusted, nil
 }
 
@@ -246,8 +249,7 @@ type seenCells struct {
 func (s seenCells) isEmpty() bool { return s.exact == nil && s.bounds == nil }
 
 // listSeen takes of a cell with an upper bound only what that is known to need.
-func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
-	leaps := s.findLeaps(c)
+func (s *Set) listSeen(c candidate, leaps allocator.Leaps, among *facts.Set) (seen seenCells) {
 	for f := range among.Backward() {
 		isIndependent := f.IsTested() || f.PredictedFrom() != proto.FromProgram
 		isComparable := c.Covers(*f.Cell) && s.known.HasTorch(f) && isIndependent

@@ -27,17 +27,24 @@ func listTestedFormulas(q *boundary.Query, torch string) []boundary.Formula {
 }
 
 // coverTestedFormula raises a quota to the first of some tested formulas, if none of them was fitted with today's
-// memory models. So a size keeps its trust while its model is replaced, as during another team's sweep.
+// memory models. So a size keeps its trust while its model is replaced, as during another team's sweep. It does
+// the same while a model cannot be read, since only the formula then has the margin for the workspaces that it leaves
+// out.
 func coverTestedFormula(q *boundary.Query, f boundary.Finding, tested []boundary.Formula) boundary.Finding {
 	hasTodaysModels := func(c boundary.Formula) bool { return q.HasModelsOf(c.Fit) }
-	if at := slices.IndexFunc(tested, hasTodaysModels); at >= 0 {
+	at := slices.IndexFunc(tested, hasTodaysModels)
+	why := UntilModelIsTested
+	switch {
+	case !q.Models.KnowsLeaps():
+		why = "to reach the tested formula, while the memory model cannot be read"
+	case at >= 0:
 		return coverGuessedWorkspaces(q, f, tested[at])
 	}
-	lack := q.QuotaFrom(tested[0]) - f.Quota
+	lack := q.QuotaFrom(tested[max(0, at)]) - f.Quota
 	if lack <= 0 {
 		return f
 	}
-	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: UntilModelIsTested})
+	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: why})
 }
 
 // coverGuessedWorkspaces adds the margin for those to a prediction, as far as a formula from the same model goes.
@@ -55,5 +62,5 @@ func coverGuessedWorkspaces(q *boundary.Query, f boundary.Finding, tested bounda
 	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: why})
 }
 
-// UntilModelIsTested is the reason of the margin that coverTestedFormula adds.
+// UntilModelIsTested is the reason of the margin that coverTestedFormula adds for a new model.
 const UntilModelIsTested = "to reach the tested formula, until the new memory model has been tested too"
