@@ -110,6 +110,8 @@ func newLargeFleet(t testing.TB, gpus, sweeps int) *largeFleet {
 	f := newSweptFleet(t)
 	f.addSweeps(sweeps)
 	f.addGPUs(gpus)
+	// The first request comes after the GPUs, since the server keeps its list of agents for a second.
+	f.acknowledge("finetune-new")
 	return f
 }
 
@@ -233,7 +235,6 @@ func (f *largeFleet) addSweeps(total int) {
 	}
 	id("")
 	f.rollOut("finetune", oldL40S, newL40S, 512, 1024, 2048)
-	f.acknowledge("finetune-new")
 	for i := 0; len(f.View().Sweeps) < total-4; i++ {
 		on, name := []stack{newL40S, rtx6000, oldH200}[i%3], []string{"finetune", "embed", "docking"}[i%3]
 		f.submit(registry.AddSweep{ID: id(name), By: []string{"ci", "ml-team"}[i%2], Cells: cellsOn(on, name, 256, 512, 1024, 2050+2*i)}, on)
