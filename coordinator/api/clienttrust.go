@@ -41,16 +41,13 @@ func askUnderPolicy[T any](
 	}
 	policy := trust.ReadPolicy(query)
 	policy.AllowSimulated = true
-	send := func() (T, error) {
-		withQuery := r
-		withQuery.path += "?" + query.Encode()
-		return exchange[T](ctx, c, withQuery, nil)
-	}
-	document, err := send()
-	if query.Has(trust.ParamAllowUntrusted) && HasCause(err, proto.ProblemUnknownParameter) {
+	route := r.path
+	r.path = route + "?" + query.Encode()
+	if query.Has(trust.ParamAllowUntrusted) {
 		query.Del(trust.ParamAllowUntrusted)
-		document, err = send()
+		r.olderPath = route + "?" + query.Encode()
 	}
+	document, err := exchange[T](ctx, c, r, nil)
 	return document, policy, err
 }
 

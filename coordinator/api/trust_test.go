@@ -279,6 +279,30 @@ func TestClientsRefuseWhatTheLastReleaseSendsUnasked(t *testing.T) {
 	}
 }
 
+func TestClientsStillAskForEstimatesIfAnOlderCoordinatorStopsBetweenTwoRequests(t *testing.T) {
+	c := newCluster(t)
+	c.commitHalfDraft()
+	stopping := c.serve("n1", func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !r.URL.Query().Has("allow_untrusted") {
+				http.Error(w, "stopping", http.StatusServiceUnavailable)
+				return
+			}
+			actAsLastRelease(next).ServeHTTP(w, r)
+		})
+	})
+	servers := stopping.URL + "," + c.serve("n1", nil).URL
+	checkBothClients(t, servers, []formulaCase{{formula.Query{AllowUntrusted: true}, "900 900 untrusted"}})
+	client, err := api.NewClient(servers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.AllowUntrusted()
+	if list, err := client.Coefficients(t.Context(), nil); err != nil || len(list.Coefficients) != 2 {
+		t.Errorf("the list with estimates is %+v: %v", list, err)
+	}
+}
+
 func TestClientsAskTheNextCoordinatorIfOneIsCutOff(t *testing.T) {
 	c := newCluster(t)
 	leader := c.serve("n1", nil)
