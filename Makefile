@@ -65,7 +65,7 @@ test: ## the quick tests, with one whole fleet; no GPU, no Docker
 test-long: ## the long tests: more seeds, fleets while their parts die, the web UI in Chromium, real torch; also ONLY=dir
 	@.ci/long long $(TESTFLAGS)
 
-nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
+nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz zoo"
 	@.ci/nightly $(STAGES)
 
 # Gremlins limits each test run to a multiple of the first one's time, so that one must not come from the cache.

@@ -9,17 +9,27 @@ permissions:
   contents: read
 
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "stages=$(.ci/nightly --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+
   nightly:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.stage }}
+    needs: list
     strategy:
       fail-fast: false
-      # Together these are all stages of .ci/nightly. One after another, they would come close to the time limit.
       matrix:
-        include:
-          - {name: tests, stages: tests}
-          - {name: others, stages: wheel systemd images properties models fuzz openapi chaos race vulncheck}
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 90
     container:
       image: golang:1.26-bookworm
       options: --init --privileged # the sandbox's tests make namespaces
@@ -30,7 +40,7 @@ jobs:
           fetch-depth: 0 # some tests build the last release
       - uses: ./.github/actions/setup
         with:
-          cache: nightly-${{ matrix.name }}
+          cache: nightly-${{ matrix.stage }}
       - run: apt-get -qy install maven # .ci/workflow-tools fetches Nextflow with it
-        if: matrix.name == 'tests'
-      - run: make nightly FUZZTIME=60s STAGES='${{ matrix.stages }}'
+        if: matrix.stage == 'services'
+      - run: make nightly FUZZTIME=60s STAGES='${{ matrix.stage }}'

@@ -22,7 +22,7 @@ var (
 	agentsFlag = flag.Int("agents", 0, "agents for each stack; 0 is drawn")
 )
 
-// histories is how many TestHistories plays unless it is told. The long and the nightly tests play the next seeds.
+// histories is how many TestHistories plays unless it is told. The long and the nightly tests play others.
 const histories = 8
 
 // workers is how many histories are played at once; each has one goroutine.

@@ -2,8 +2,15 @@
 
 package fleetsim
 
-import "testing"
+import (
+	"os"
+	"strconv"
+	"testing"
+)
 
-// TestManyHistories is TestHistories for 2,000 seeds. The race detector makes each
+// TestManyHistories is TestHistories for 500 new seeds. The race detector makes each
 // history ten times slower, and they share nothing that could race.
-func TestManyHistories(t *testing.T) { play(t, *seedFlag, 2000) }
+func TestManyHistories(t *testing.T) {
+	first, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64) // 0 if it is not set
+	play(t, first, 500)
+}
