@@ -61,6 +61,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		}
 		reply, err := f.apply(entry)
 		if err != nil {
+			f.wake() // for the entries of this batch that came before it
 			f.stop(fmt.Errorf("entry %d of the log cannot be read by this build: %w; start the build that wrote it or a newer one, nothing is lost", entry.Index, err))
 		}
 		replies[i] = reply
