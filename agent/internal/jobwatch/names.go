@@ -92,7 +92,10 @@ func markUpwards(marked map[string]bool, path string) {
 
 // isIn reports whether a path is one of some folders or lies in one.
 func isIn(path string, folders ...string) bool {
-	return slices.ContainsFunc(folders, func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") })
+	return slices.ContainsFunc(folders, func(folder string) bool {
+		rest, isBelow := strings.CutPrefix(path, folder)
+		return isBelow && (rest == "" || rest[0] == '/')
+	})
 }
 
 // realPath follows the links of a path that exists.

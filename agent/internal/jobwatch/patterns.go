@@ -46,7 +46,22 @@ func matches(pattern, name string) bool {
 // is reports whether a name matches one of some built-in patterns, whatever its case.
 func is(patterns, name string) bool {
 	name = strings.ToLower(name)
-	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool { return matches(pattern, name) })
+	for pattern := range strings.FieldsSeq(patterns) {
+		// A run looks at thousands of files, and most lack even the pattern's first letters.
+		if strings.Contains(name, findFirstLetters(pattern)) && matches(pattern, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// findFirstLetters returns the first part of a pattern that stands for itself.
+func findFirstLetters(pattern string) string {
+	rest := strings.TrimLeft(pattern, "*?")
+	if end := strings.IndexAny(rest, `*?[\`); end >= 0 {
+		return rest[:end]
+	}
+	return rest
 }
 
 // Ignores reports whether the configuration ignores a file, by its name or by its whole path.
