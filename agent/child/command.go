@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/agent/runner"
@@ -46,7 +47,7 @@ func (c Config) commandTexts() map[string]string {
 }
 
 // runCommand runs the agent's own command of the task's name, if its text is the cell's.
-func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, error) {
+func (p *Prober) runCommand(ctx context.Context, task proto.Task, plan *forking.Plan) (observed, error) {
 	name := task.Cell.Workload.Name
 	command, known := p.cfg.Commands[name]
 	if text, _ := task.Cell.Workload.Command(); !known || command.Words.String() != text {
@@ -64,7 +65,7 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 	if holdsFiles(p.keptPath(name)) {
 		return p.refuseForKeptFiles(name), nil
 	}
-	run := func(words proto.Command) (observed, error) { return p.record(ctx, task, words, command.Dir) }
+	run := func(words proto.Command) (observed, error) { return p.record(ctx, task, words, command.Dir, plan) }
 	if task.Cell.Workload.NeedsScratch() {
 		return p.runWithScratch(task.Cell, command.Words.For(task.Cell), run)
 	}
@@ -72,15 +73,18 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 }
 
 // record runs a command line under the recorder.
-func (p *Prober) record(ctx context.Context, task proto.Task, words proto.Command, dir string) (observed, error) {
-	folder := filepath.Join(p.cfg.WorkDir, recordingFolder)
+func (p *Prober) record(
+	ctx context.Context, task proto.Task, words proto.Command, dir string, plan *forking.Plan,
+) (observed, error) {
+	// The folder above it must stay, since a warm interpreter's sandbox has it mounted.
+	folder := filepath.Join(p.cfg.WorkDir, recordingFolder, "run")
 	order, err := newOrder(folder, task)
 	if err != nil {
 		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
 	defer os.RemoveAll(folder) //nolint:errcheck // the next run tries again, and tells
 	env := order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))
-	seen, err := p.run(ctx, task, &runner.Command{Args: words, Dir: dir, Env: env})
+	seen, err := p.run(ctx, task, &runner.Command{Args: words, Dir: dir, Env: env}, plan)
 	if err != nil || seen.Evidence.Exception != "" || seen.Evidence.TimedOut {
 		return seen, err
 	}

@@ -95,12 +95,14 @@ type Timing struct {
 	Meter time.Duration
 	// Sample is the time between two looks of the meter: 25 ms.
 	Sample time.Duration
+	// Warm is how long a job's warm interpreter stays without a run: 3 minutes.
+	Warm time.Duration
 }
 
 func (t Timing) withDefaults() Timing {
 	return Timing{
 		Hello: cmp.Or(t.Hello, 3*time.Minute), Start: cmp.Or(t.Start, time.Minute), Kill: cmp.Or(t.Kill, 5*time.Second),
 		Gone: cmp.Or(t.Gone, 20*time.Second), Check: cmp.Or(t.Check, 2*time.Minute), Meter: cmp.Or(t.Meter, 30*time.Second),
-		Sample: cmp.Or(t.Sample, 25*time.Millisecond),
+		Sample: cmp.Or(t.Sample, 25*time.Millisecond), Warm: cmp.Or(t.Warm, 3*time.Minute),
 	}
 }

@@ -8,6 +8,8 @@
 //
 //	agent ── guard ── runner ── the run's own process ── whatever it starts
 //
+// A job's warm interpreter is a second runner, under a guard of its own.
+//
 // The guard (Guard, a hidden subcommand) is a sub-reaper: every descendant that
 // loses its parent becomes the guard's child, even one that called setsid and
 // ignores SIGTERM. The agent holds the only write end of a pipe, the lifeline.

@@ -9,12 +9,14 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
-	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // journalFolder, in the work folder, holds the journals of the runner and of the present run.
 const journalFolder = "journals"
+
+// runJournal is the name of the present run's.
+const runJournal = "run"
 
 // Files are patterns like conf/*.yaml, relative to a job's folder. A folder stands for all that lies below it.
 type Files struct {
@@ -104,7 +106,7 @@ func (p *Prober) findStaleImports() proto.Parts {
 }
 
 // addManifest says in an observation what its run has used.
-func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal jobwatch.Journal) error {
+func (p *Prober) addManifest(seen *observed, cell proto.Cell, journal jobwatch.Journal) error {
 	imported := p.imported.Load()
 	if imported == nil || journal.Path == "" {
 		return nil
@@ -140,6 +142,7 @@ func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal j
 	seen.Written = used.Written
 	seen.LeftOut = used.LeftOut
 	seen.Files = used.Files
+	seen.loads = used.Loads
 	for _, name := range used.Wanted {
 		seen.Evidence.Habits.Withheld = append(seen.Evidence.Habits.Withheld, withheld[name])
 	}

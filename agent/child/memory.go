@@ -1,6 +1,7 @@
 package child
 
 import (
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
 	"github.com/oomfleet/oomfleet/agent/internal/scratch"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/internal/security/sandbox"
@@ -17,12 +18,16 @@ type jobMemory struct {
 	sandbox *sandbox.Kept
 	// copies has, by the job's parameters, the files that it is known to copy into {scratch}.
 	copies map[string]map[scratch.Identity]bool
+	// starts has what is known of the job's forks, by the way in which it starts.
+	starts map[string]*forking.Start
 }
 
 // memoryOf returns the memory of a workload, and begins it if there is none.
 func (p *Prober) memoryOf(w proto.Workload) *jobMemory {
 	if p.memories[w.Name] == nil {
-		p.memories[w.Name] = &jobMemory{copies: map[string]map[scratch.Identity]bool{}}
+		p.memories[w.Name] = &jobMemory{
+			copies: map[string]map[scratch.Identity]bool{}, starts: map[string]*forking.Start{},
+		}
 	}
 	return p.memories[w.Name]
 }
@@ -40,6 +45,7 @@ func (p *Prober) forgetIfEdited(w proto.Workload) {
 }
 
 func (p *Prober) forget(workload string) {
+	p.endWarm(workload)
 	known := p.memories[workload]
 	delete(p.memories, workload)
 	if known == nil || known.sandbox == nil {

@@ -42,6 +42,8 @@ type sampler struct {
 	guard  int
 	timing Timing
 
+	otherGuards []int
+
 	before    *probe.Sample
 	beforeSum proto.Bytes  // of the strangers
 	strangers map[int]bool // processes of others; the watching goroutine's own once started
@@ -72,9 +74,10 @@ type sampled struct {
 	err              error
 }
 
-// newSampler takes the look before the run.
-func newSampler(meter Meter, guard int, timing Timing) *sampler {
-	s := &sampler{meter: meter, guard: guard, timing: timing, strangers: map[int]bool{},
+// newSampler takes the look before the run. What lies below the agent's other guards, such as the runner's MPS server
+// beside a warm interpreter, is no stranger either.
+func newSampler(meter Meter, guard int, timing Timing, otherGuards ...int) *sampler {
+	s := &sampler{meter: meter, guard: guard, otherGuards: otherGuards, timing: timing, strangers: map[int]bool{},
 		halt: make(chan struct{}), result: make(chan sampled, 1)}
 	sample, err := meter.Sample()
 	if err != nil {
@@ -83,12 +86,16 @@ func newSampler(meter Meter, guard int, timing Timing) *sampler {
 	}
 	s.before = &sample
 	for _, p := range sample.Processes {
-		if !isBelow(p.PID, guard) {
+		if !s.isOurs(p.PID) {
 			s.strangers[p.PID] = true
 			s.beforeSum += p.Held()
 		}
 	}
 	return s
+}
+
+func (s *sampler) isOurs(pid int) bool {
+	return isBelow(pid, s.guard) || slices.ContainsFunc(s.otherGuards, func(guard int) bool { return isBelow(pid, guard) })
 }
 
 // start begins to look at the run's process.
@@ -146,7 +153,7 @@ func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]b
 			seen.ownPeak = &used
 		}
 		if !s.strangers[p.PID] && seesUs && !own[p.PID] {
-			if isBelow(p.PID, s.guard) {
+			if s.isOurs(p.PID) {
 				own[p.PID] = true
 			} else {
 				s.strangers[p.PID] = true

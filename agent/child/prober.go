@@ -49,6 +49,8 @@ type Prober struct {
 	knownContext atomic.Int64
 	// memories are those of commands and workload functions, by their names.
 	memories map[string]*jobMemory
+	// warm has their warm interpreters, by the same names.
+	warm map[string]*warmRunner
 	// weakerSandbox and namedFolders are what has been logged, so that it is not logged again.
 	weakerSandbox string
 	namedFolders  map[scratch.Folder]bool
@@ -78,7 +80,7 @@ func New(cfg Config) (*Prober, error) {
 		cfg.Extra = append(slices.Clip(cfg.Extra), runner.VirtualOption)
 	}
 	p := &Prober{cfg: cfg, shared: shared, busy: make(chan struct{}, 1),
-		memories: map[string]*jobMemory{}, namedFolders: map[scratch.Folder]bool{}}
+		memories: map[string]*jobMemory{}, warm: map[string]*warmRunner{}, namedFolders: map[scratch.Folder]bool{}}
 	if err := p.checkSandbox(); err != nil {
 		return nil, err
 	}
@@ -150,7 +152,7 @@ func (p *Prober) ensure(ctx context.Context) error {
 	}
 	if p.tree != nil && !p.tree.idle() {
 		p.cfg.Log.Warn("the runner exited or sent unexpected output while idle, restarting it")
-		if err := p.kill(); err != nil {
+		if err := p.kill(p.tree); err != nil {
 			return err
 		}
 	}
@@ -161,7 +163,8 @@ func (p *Prober) ensure(ctx context.Context) error {
 		}
 		if p.tree != nil && id != p.identity {
 			p.cfg.Log.Info("the GPU or driver changed, restarting the runner", "was", p.identity, "is", id)
-			if err := p.kill(); err != nil {
+			p.endAllWarm()
+			if err := p.kill(p.tree); err != nil {
 				return err
 			}
 		}
@@ -201,9 +204,7 @@ func (p *Prober) start(ctx context.Context) error {
 		return err
 	}
 	p.tree = t
-	stalled, stopWatch := stall.Watch(t.cmd.Process.Pid, p.cfg.Timing.Hello)
-	event, err := t.next(ctx, stalled)
-	stopWatch()
+	event, err := p.awaitFirstEvent(ctx, t)
 	if err == nil {
 		err = p.checkHello(event)
 	}
@@ -213,7 +214,7 @@ func (p *Prober) start(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	if stuck := p.kill(); stuck != nil {
+	if stuck := p.kill(p.tree); stuck != nil {
 		return stuck
 	}
 	switch {
@@ -225,6 +226,13 @@ func (p *Prober) start(ctx context.Context) error {
 	default:
 		return err
 	}
+}
+
+// awaitFirstEvent waits for as long as a new runner makes progress.
+func (p *Prober) awaitFirstEvent(ctx context.Context, t *tree) (runner.Event, error) {
+	stalled, stopWatch := stall.Watch(t.cmd.Process.Pid, p.cfg.Timing.Hello)
+	defer stopWatch()
+	return t.next(ctx, stalled)
 }
 
 // checkHello takes a runner's first event.
@@ -257,10 +265,11 @@ func (p *Prober) startFailure(t *tree) error {
 	return fmt.Errorf("runner %s exited during startup: %s: run it by hand to see more", p.commandLine(), t.exitReason())
 }
 
-// kill ends the present runner. After an error its tree is stuck.
-func (p *Prober) kill() error {
-	t := p.tree
-	p.tree = nil
+// kill ends the runner or a warm interpreter. After an error its tree is stuck.
+func (p *Prober) kill(t *tree) error {
+	if t == p.tree {
+		p.tree = nil
+	}
 	if err := t.kill(p.cfg.Timing.Gone); err != nil {
 		p.stuck = t
 		return err
@@ -283,8 +292,9 @@ func (p *Prober) Close() error {
 	return err
 }
 
-// stopRunner ends the runner, if there is one, in good order.
+// stopRunner ends the runner, if there is one, in good order, and the warm interpreters.
 func (p *Prober) stopRunner() error {
+	p.endAllWarm()
 	if p.tree == nil {
 		return nil
 	}
@@ -296,5 +306,5 @@ func (p *Prober) stopRunner() error {
 		p.tree = nil
 		return nil
 	}
-	return p.kill()
+	return p.kill(p.tree)
 }

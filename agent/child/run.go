@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
+	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
@@ -36,11 +38,17 @@ func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error)
 	}
 	defer p.release()
 	p.forgetIfEdited(task.Cell.Workload)
-	var seen observed
-	var err error
-	if isCommand {
-		seen, err = p.runCommand(ctx, task)
-	} else if seen, err = p.run(ctx, task, nil); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
+	runsBefore := p.runs
+	seen, err := p.runForkedOrFresh(ctx, task)
+	seen.Evidence.Runs = p.runs - runsBefore
+	return seen, err
+}
+
+// runOnce forks a task from the warm interpreter that has a plan, or runs it fresh if that is nil.
+func (p *Prober) runOnce(ctx context.Context, task proto.Task, plan *forking.Plan) (seen observed, err error) {
+	if _, isCommand := task.Cell.Workload.Command(); isCommand {
+		seen, err = p.runCommand(ctx, task, plan)
+	} else if seen, err = p.run(ctx, task, nil, plan); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
 		cutAtRefusal(&seen.Observation)
 	}
 	if p.cfg.Sandbox != nil && task.Cell.Workload.IsUsersOwn() {
@@ -66,6 +74,9 @@ type observed struct {
 	sampler *sampler
 	// outsideFell is runner.Meters.OutsideFell.
 	outsideFell *int64
+	// took is by the clock, even on a virtual GPU.
+	took  time.Duration
+	loads []forking.Load
 }
 
 // takeMeters copies what the runner or the recorder has read over what was known.
@@ -74,44 +85,80 @@ func (o *observed) takeMeters(from runner.Meters) {
 	o.outsideFell = cmp.Or(from.OutsideFell, o.outsideFell)
 }
 
-// run has the runner run a task's workload, or else a command.
-func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Command) (observed, error) {
+// run has the runner or a warm interpreter run a task's workload, or else a command.
+func (p *Prober) run(
+	ctx context.Context, task proto.Task, command *runner.Command, plan *forking.Plan,
+) (observed, error) {
 	err := p.ensure(ctx)
 	p.read = false
 	if err != nil {
 		return observed{}, err
 	}
-	box, err := p.enterSandbox(ctx, task.Cell, command)
-	if err != nil {
+	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing}
+	if err := p.enterSandbox(ctx, r, plan); err != nil {
 		return observed{}, err
 	}
-	if box != nil {
-		defer box.kept.End()
+	if r.sandbox != nil {
+		defer r.sandbox.kept.End()
 	}
-	journal, err := p.newJournal("run")
+	if plan != nil && r.warm == nil {
+		if r.warm, err = p.startWarm(ctx, r, plan); err != nil {
+			return observed{}, err
+		}
+	}
+	journal, err := p.newJournal(runJournal)
+	if r.warm != nil {
+		defer r.warm.rest(p.cfg.Timing.Warm)
+		r.tree = r.warm.tree
+		err = cmp.Or(err, journal.Write(r.warm.journal))
+	}
 	if err != nil {
 		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
 	p.runs++
-	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
+	r.id = fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)
 	r.journal = journal.Path
 	r.steps = r.newStepFiles()
 	defer r.steps.remove()
-	r.sandbox = box
+	if err := p.watchRun(ctx, r); err != nil {
+		return observed{}, err
+	}
+	r.steps.addTo(&r.seen.Evidence)
+	return p.addFiles(ctx, r, journal)
+}
+
+// addFiles returns what was seen of a run, with the files that it has used and left.
+func (p *Prober) addFiles(ctx context.Context, r *run, journal jobwatch.Journal) (_ observed, err error) {
+	if r.sandbox != nil {
+		err = p.addSandboxedManifest(ctx, r, journal)
+	} else {
+		err = p.addManifest(&r.seen, r.task.Cell, journal)
+	}
+	p.remember(r.task.Cell.Workload, r.seen.Observation)
+	if err == nil && r.warm != nil {
+		err = r.warm.noteRun(r, journal, p.ownFolders())
+	}
+	return r.seen, err
+}
+
+// watchRun makes a run, and reads the meters beside it.
+func (p *Prober) watchRun(ctx context.Context, r *run) error {
 	r.tree.stdout.begin()
 	r.tree.stderr.begin()
 	killsBefore, killsErr := oomKills()
 	if p.cfg.Meter != nil {
-		r.sampler = newSampler(p.cfg.Meter, p.tree.cmd.Process.Pid, p.cfg.Timing)
+		r.sampler = newSampler(p.cfg.Meter, r.tree.cmd.Process.Pid, p.cfg.Timing, p.tree.cmd.Process.Pid)
 	}
 	if p.shared != nil && !p.tree.hello.Simulated {
-		defer p.shared.beginRun(p.tree.cmd.Process.Pid, task.Cell.QuotaKind)()
+		defer p.shared.beginRun(r.tree.cmd.Process.Pid, r.task.Cell.QuotaKind)()
 	}
 
-	err = r.drive(ctx)
+	began := time.Now()
+	err := r.drive(ctx)
+	r.seen.took = time.Since(began)
 	if err != nil && ctx.Err() != nil { // kill at once: another process may need the memory
 		r.sampler.stop()
-		return observed{}, cmp.Or(p.kill(), err)
+		return cmp.Or(p.kill(r.tree), err)
 	}
 	r.sampler.finish(&r.seen.Evidence)
 	if err == nil {
@@ -124,31 +171,24 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	}
 	if err != nil {
 		err = p.explainFailure(r, err)
-	} else if r.dirty && endOrphans(p.tree, r.began, p.cfg.Timing.Kill) != nil {
-		err = p.kill() // the next run must find the card as this one did
+	} else if r.dirty && endOrphans(r.tree, r.began, p.cfg.Timing.Kill) != nil {
+		err = p.kill(r.tree) // the next run must find the card as this one did
 	}
 	if err != nil {
-		return observed{}, err
+		return err
 	}
 	if p.cfg.Virtual {
 		r.seen.Evidence.Seconds = 0 // the CPU's time says nothing about a GPU's
 	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
 	r.seen.sampler = r.sampler
-	r.steps.addTo(&r.seen.Evidence)
-	if box != nil {
-		err = p.addSandboxedManifest(ctx, r, journal)
-	} else {
-		err = p.addManifest(&r.seen.Observation, task.Cell, journal)
-	}
-	p.remember(task.Cell.Workload, r.seen.Observation)
-	return r.seen, err
+	return nil
 }
 
 // explainFailure ends the runner after a run that did not end as the protocol wants, and
 // decides whether that is evidence (nil) or leaves us knowing nothing.
 func (p *Prober) explainFailure(r *run, cause error) error {
-	if stuck := p.kill(); stuck != nil {
+	if stuck := p.kill(r.tree); stuck != nil {
 		return stuck
 	}
 	evidence := &r.seen.Evidence
@@ -177,6 +217,7 @@ type run struct {
 	journal string
 	steps   stepFiles
 	sandbox *sandboxedRun // nil for none
+	warm    *warmRunner   // nil for a fresh run
 	tree    *tree
 	timing  Timing
 	sampler *sampler
@@ -202,8 +243,14 @@ func (r *run) request() runner.Request {
 		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(r.task.Quota), Record: r.task.Watched(), Command: r.command,
 		Journal: r.journal, Steps: string(r.steps),
 	}
-	if r.sandbox != nil {
+	switch {
+	case r.warm != nil && r.command != nil:
+		request.Command = r.forkCommand()
+	case r.warm != nil:
+	case r.sandbox != nil:
 		request.Launcher = r.sandbox.launcher
+	default:
+		request.NewInterpreter = len(runner.ReadAtImport(c.Env)) > 0
 	}
 	return request
 }

@@ -15,10 +15,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
 	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/security/sandbox"
@@ -85,27 +85,30 @@ type sandboxedRun struct {
 	env      []string
 }
 
-// enterSandbox prepares the sandbox for a run, or returns nil if the run needs none.
-func (p *Prober) enterSandbox(ctx context.Context, cell proto.Cell, command *runner.Command) (*sandboxedRun, error) {
-	if p.cfg.Sandbox == nil || !cell.Workload.IsUsersOwn() {
-		return nil, nil
+// enterSandbox prepares the sandbox for a run that needs one, and finds the warm interpreter that has a plan.
+func (p *Prober) enterSandbox(ctx context.Context, r *run, plan *forking.Plan) error {
+	workload := r.task.Cell.Workload
+	if p.cfg.Sandbox == nil || !workload.IsUsersOwn() {
+		r.warm = p.takeWarm(workload.Name, plan, nil)
+		return nil
 	}
-	box, err := p.layOutSandbox(ctx, cell, command)
+	err := p.layOutSandbox(ctx, r, plan)
 	if err != nil && ctx.Err() == nil {
-		p.cfg.Log.Warn("a job starts afresh in a new sandbox", "workload", cell.Workload.Name, "error", err)
-		p.forget(cell.Workload.Name)
-		box, err = p.layOutSandbox(ctx, cell, command)
+		p.cfg.Log.Warn("a job starts afresh in a new sandbox", "workload", workload.Name, "error", err)
+		p.forget(workload.Name)
+		err = p.layOutSandbox(ctx, r, plan)
 	}
-	return box, cmp.Or(context.Cause(ctx), err)
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // layOutSandbox must come before the run's journal begins, or the layout would look like the run's own work.
-func (p *Prober) layOutSandbox(ctx context.Context, cell proto.Cell, command *runner.Command) (*sandboxedRun, error) {
+func (p *Prober) layOutSandbox(ctx context.Context, r *run, plan *forking.Plan) error {
+	cell, command := r.task.Cell, r.command
 	known := p.memoryOf(cell.Workload)
 	var err error
 	if known.sandbox == nil {
 		if known.sandbox, err = p.newSandbox(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	box := &sandboxedRun{kept: known.sandbox, env: runnerEnv(p.cfg.Environ, p.cfg.Extra)}
@@ -119,18 +122,22 @@ func (p *Prober) layOutSandbox(ctx context.Context, cell proto.Cell, command *ru
 	}
 	box.Run, err = known.sandbox.Begin(p.listSharedFolders(), arguments)
 	if err != nil {
-		return nil, fmt.Errorf("prepare the job's sandbox: %w", err)
+		return fmt.Errorf("prepare the job's sandbox: %w", err)
 	}
 	box.launcher = append(slices.Clone(p.cfg.Sandbox.Launch), box.Argument())
+	r.sandbox = box
+	if r.warm = p.takeWarm(cell.Workload.Name, plan, box); r.warm != nil {
+		return nil
+	}
 	weaker, err := box.execute(ctx, nil, nil)
 	if err != nil {
-		return nil, fmt.Errorf("prepare the job's sandbox: %w", err)
+		return fmt.Errorf("prepare the job's sandbox: %w", err)
 	}
 	if len(weaker) > 0 && string(weaker) != p.weakerSandbox {
 		p.weakerSandbox = string(weaker)
 		p.cfg.Log.Warn("the sandbox is limited on this machine", "limit", p.weakerSandbox)
 	}
-	return box, nil
+	return nil
 }
 
 // listSharedFolders returns the folders through which a run talks to the agent.
@@ -167,12 +174,11 @@ func (p *Prober) addSandboxedManifest(ctx context.Context, r *run, journal jobwa
 	if err := journal.RenamePaths(r.sandbox.Outside); err != nil {
 		return err
 	}
-	seen := &r.seen.Observation
-	if err := p.addManifest(seen, r.task.Cell, journal); err != nil {
+	if err := p.addManifest(&r.seen, r.task.Cell, journal); err != nil {
 		return err
 	}
-	seen.Files = left
-	leaveOutOverwritten(seen)
+	r.seen.Files = left
+	leaveOutOverwritten(&r.seen.Observation)
 	return nil
 }
 
@@ -185,7 +191,11 @@ func (p *Prober) readLeftovers(ctx context.Context, r *run, journal jobwatch.Jou
 		inside.Words = lists.Map(r.command.Args, box.Inside)
 	}
 	var left leftover.Files
-	answer, err := box.execute(ctx, p.cfg.Sandbox.Inspect, jobwatch.EncodeRun(inside, box.RealRoot()))
+	execute := box.execute
+	if r.warm != nil {
+		execute = r.executeBeside
+	}
+	answer, err := execute(ctx, p.cfg.Sandbox.Inspect, jobwatch.EncodeRun(inside, box.RealRoot()))
 	if err == nil {
 		err = json.Unmarshal([]byte(box.Outside(string(answer))), &left)
 	}

@@ -176,7 +176,9 @@ func (p *Prober) tidyScratch(command string, copies map[scratch.Identity]bool) {
 				"move them back if they are missing, and else delete them", "folder", folder)
 		}
 	}
-	os.Remove(p.scratchPath()) //nolint:errcheck // it stays unless it is empty
+	if p.cfg.Sandbox == nil { // a warm interpreter's sandbox has it mounted
+		os.Remove(p.scratchPath()) //nolint:errcheck // it stays unless it is empty
+	}
 }
 
 func (p *Prober) warnOfScratch(err error) {

@@ -43,6 +43,8 @@ class WeightsMeter:
         # The process that uses CUDA, while it is watched.
         self.pid = 0
         self.saw_everything = False
+        # The objects that a warm interpreter has frozen are its packages', and too many to search in every fork.
+        self.frozen_before = gc.get_freeze_count()
 
     def prepare(self) -> None:
         """Fails, and then counts nothing, if this torch has no way to hide a function from torch.compile."""
@@ -170,7 +172,8 @@ class WeightsMeter:
         self.pid = 0
 
     def note_survivors(self) -> None:
-        gc.unfreeze()  # get_objects leaves frozen objects out
+        if gc.get_freeze_count() > self.frozen_before:
+            gc.unfreeze()  # get_objects leaves frozen objects out
         modules = list_subclasses(self.torch.nn.Module)
         parameters = list_subclasses(self.torch.nn.Parameter)
         tensors: list[Any] = []

@@ -71,6 +71,10 @@ const (
 	pythonPath = "PYTHONPATH"
 )
 
+// IsOfOrder reports whether an entry of Order.Environ belongs to one run. With the others alone, a process loads the
+// hook but is not recorded.
+func IsOfOrder(entry string) bool { return strings.HasPrefix(entry, "OOMFLEET_RECORD_") }
+
 // Environ is an environment with the order in it, for the program and all that it
 // starts.
 func (o Order) Environ(environ []string) []string {

@@ -219,6 +219,7 @@ def keep_journal(journal: str) -> None:
 ending = Ending() if os.environ.get("OOMFLEET_CAP_BYTES") and not os.environ.get("OOMFLEET_RECORD_DIR") else None
 if os.environ.get("OOMFLEET_JOURNAL"):
     keep_journal(os.environ["OOMFLEET_JOURNAL"])
+    sys.modules["oomfleet_hook"] = sys.modules[__name__]  # a fork of an agent's warm interpreter calls watch itself
 if os.environ.get("OOMFLEET_RECORD_DIR") or os.environ.get("OOMFLEET_CAP_BYTES"):
     sys.meta_path.insert(0, Lookout())
 if __name__ == "sitecustomize":

@@ -12,7 +12,7 @@
 // An agent writes one Request a line to the runner's stdin, as JSON:
 //
 //	run   id, workload, seq_len, batch, chunk_size, env, quota_kind, quota_bytes (0 = none), record, steps,
-//	      command (args, dir, env; see Command), journal, launcher
+//	      command (see Command), journal, launcher, new_interpreter
 //	kill  id: end this run's whole process group with SIGKILL
 //	exit  end of work; closing stdin means the same
 //
@@ -48,8 +48,9 @@
 // each run. PYTORCH_CUDA_ALLOC_CONF, CUBLAS_WORKSPACE_CONFIG and CUDA_MODULE_LOADING are
 // read when CUDA starts, so they are set in the child. Any other variable may be read when a
 // library is imported, as backend:cudaMallocAsync is: such a run gets a new interpreter, as does
-// one with a launcher. The process's
-// fraction is one that torch truncates to the quota's exact bytes; of a quota
+// one with a launcher (see ReadAtImport). A job's warm interpreter is a second runner, which has
+// imported that job's packages in the place of the built-in workloads' (see BecomeWarmOption).
+// The process's fraction is one that torch truncates to the quota's exact bytes; of a quota
 // above what torch counts it is 1, since NVML shows more memory than torch does.
 //
 // A recording has the company that its cell's probes will have: beside a ballast for a
@@ -90,6 +91,10 @@ const SharedOption = "OOMFLEET_SHARED_GPU="
 // InspectOption makes the Python runner print what its torch is, as one line of JSON, and exit.
 const InspectOption = "--inspect"
 
+// BecomeWarmOption makes the Python runner a job's warm interpreter. It is followed by a Request as JSON, of which Env,
+// Journal, Launcher and Command count, and by the file of a plan. The command is the interpreter with its options.
+const BecomeWarmOption = "--become-warm"
+
 //go:embed runner.py
 var script string
 
@@ -99,11 +104,14 @@ var shared string
 //go:embed oomfleet_inputs.py
 var inputWatch string
 
+//go:embed oomfleet_warm.py
+var warmStart string
+
 //go:embed oomfleet_errors.py
 var errorWatch string
 
 // Script returns the Python runner's source text, which needs no other file.
-func Script() string { return InlineShared(script) }
+func Script() string { return InlineShared(inlineModule(script, "oomfleet_warm", warmStart)) }
 
 // InlineShared replaces a Python script's one-line imports from oomfleet_gpu and
 // oomfleet_inputs with the texts of those modules.

@@ -75,6 +75,8 @@ type Request struct {
 	Journal string `json:"journal,omitempty"`
 	// Launcher is a command line that is put before the run's own, such as that of a sandbox.
 	Launcher []string `json:"launcher,omitempty"`
+	// NewInterpreter says that Env comes too late for the libraries that the runner has imported.
+	NewInterpreter bool `json:"new_interpreter,omitempty"`
 }
 
 // Command is a program that the run's process becomes, without a shell. It sends no
@@ -84,6 +86,11 @@ type Command struct {
 	Dir  string   `json:"dir"`
 	// Env has NAME=VALUE for each variable that is added to the runner's.
 	Env []string `json:"env"`
+	// IsScript has a warm interpreter run Args itself, in its own folder. They are what follows Python's options.
+	IsScript bool `json:"is_script,omitempty"`
+	// Input and Output are files for its standard streams. Both are set, or neither.
+	Input  string `json:"input,omitempty"`
+	Output string `json:"output,omitempty"`
 }
 
 // WriteRequest writes r as one line.

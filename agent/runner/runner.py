@@ -1,7 +1,8 @@
 """The runner of OOMFleet: one warm parent, one forked child for each run.
 
 The parent imports torch once and never touches CUDA, so that every child starts
-with a fresh CUDA context in a second or two. Requests come as JSON lines on
+with a fresh CUDA context in a second or two. As a job's warm interpreter, it
+imports that job's installed packages instead. Requests come as JSON lines on
 stdin; events go out as lines on file descriptor 3 (doc.go has the
 protocol). Nothing is ever unpickled.
 """
@@ -9,6 +10,7 @@ protocol). Nothing is ever unpickled.
 import base64
 import contextlib
 import ctypes
+import functools
 import gc
 import importlib
 import importlib.machinery
@@ -33,6 +35,7 @@ from typing import Any
 
 from oomfleet_gpu import SHARED_GPU_REPORT, Card, LargestFall, RaisedOOMs, cap_fraction, read_counters, report_to_agent
 from oomfleet_inputs import InputWatch, snapshot_allocator
+from oomfleet_warm import WARM_OPTION, CannotFork, SharedImports, draw_new_seeds, quick_exit, run_script
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -649,33 +652,61 @@ def report_failure(request, run, error, began):
          seconds=time.monotonic() - began, bad_cell=is_bad_setting(phase, error, request.get("env") or {}))
 
 
+def execute_command(request: dict, *more_arguments: str) -> None:
+    """Replaces this process by a request's command, or raises OSError or ValueError."""
+    command = request["command"]
+    program, *args = command["args"]
+    env = {**os.environ, **(request.get("env") or {}), **read_entries(command["env"])}
+    env["PATH"] = os.path.dirname(sys.executable) + os.pathsep + env.get("PATH", os.defpath)  # as in an activated environment
+    os.chdir(command["dir"])
+    if command.get("input"):
+        os.dup2(os.open(command["input"], os.O_RDONLY), 0)
+        os.dup2(os.open(command["output"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), 1)
+    os.set_inheritable(EVENTS_FD, False)
+    for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, and exec would hand that on
+        signal.signal(number, signal.SIG_DFL)
+    words = [*request.get("launcher", ()), sys.executable if program == "python" else program, *args, *more_arguments]
+    os.execvpe(words[0], words, env)
+
+
+def read_entries(entries: "list[str] | None") -> dict[str, str]:
+    return dict(entry.split("=", 1) for entry in entries or ())
+
+
 def become_command(request: dict) -> None:
     """Replaces this process by a command. Never returns."""
     emit("started", id=request["id"], pid=os.getpid())
     command = request["command"]
-    program, *args = command["args"]
     try:
-        env = {**os.environ, **(request.get("env") or {}), **dict(entry.split("=", 1) for entry in command["env"])}
-        env["PATH"] = os.path.dirname(sys.executable) + os.pathsep + env.get("PATH", os.defpath)  # as in an activated environment
-        program = sys.executable if program == "python" else program
-        os.chdir(command["dir"])
-        os.set_inheritable(EVENTS_FD, False)
-        for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, and exec would hand that on
-            signal.signal(number, signal.SIG_DFL)
-        words = [*request.get("launcher", ()), program, *args]
-        os.execvpe(words[0], words, env)
+        execute_command(request)
     except (OSError, ValueError) as error:
-        emit("failed", id=request["id"], phase="start", exception=type(error).__name__, message=f"{program} cannot be started in {command['dir']}: {error}")
+        emit("failed", id=request["id"], phase="start", exception=type(error).__name__,
+             message=f"{command['args'][0]} cannot be started in {command['dir']}: {error}")
     os._exit(127)
 
 
-def become_new_interpreter(request: dict, used_before: "int | None") -> None:
-    """Replaces this process by a runner for just this run. Never returns."""
-    os.environ.update(request.get("env") or {})
+def become_script(request: dict) -> None:
+    """Turns a fork of a warm interpreter into what its command would be after the same imports. Never returns."""
+    emit("started", id=request["id"], pid=os.getpid())
+    os.close(EVENTS_FD)
+    del os.environ["OOMFLEET_EVENTS_FD"]
+    os.environ.update({**(request.get("env") or {}), **read_entries(request["command"]["env"])})
+    sys.modules["oomfleet_hook"].watch(sys.modules["torch"])
+    with quick_exit.follow():
+        run_script(request["command"]["args"])
+
+
+def become_runner(request: dict, *arguments: str) -> None:
+    """Replaces this process by another runner, with the launcher, variables and interpreter of a request. Never returns."""
     os.environ["OOMFLEET_EVENTS_FD"] = str(os.dup2(EVENTS_FD, PASSED_EVENTS_FD))
+    if request.get("journal"):
+        os.environ["OOMFLEET_JOURNAL"] = request["journal"]
+    if request.get("command"):
+        execute_command(request, os.path.abspath(__file__), *arguments)
+    os.environ.update(request.get("env") or {})
     os.set_inheritable(EVENTS_FD, False)
-    words = [*request.pop("launcher", ()), sys.executable, os.path.abspath(__file__), "--once"]
-    os.execv(words[0], [*words, json.dumps([request, used_before])])
+    words = [*request.get("launcher", ()), sys.executable, os.path.abspath(__file__), *arguments]
+    os.execv(words[0], words)
 
 
 # --- the quotas that need another process ------------------------------------------------------------------------
@@ -747,16 +778,8 @@ class Mps:
 # --- the warm parent ----------------------------------------------------------------------------------------------
 
 
-# These are read when CUDA starts, which is after the fork.
-READ_AFTER_FORK = ("PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF", "CUBLAS_WORKSPACE_CONFIG", "CUDA_MODULE_LOADING")
-
-
-def needs_new_interpreter(env: dict[str, str]) -> bool:
-    """Whether a variable may be read when a library is imported, which the parent has done already."""
-    return any(name not in READ_AFTER_FORK or "backend:" in value for name, value in env.items())
-
-
-def keep_journal(ending: str = ".py") -> None:
+@functools.cache
+def keep_journal(ending: str) -> None:
     """Loads one of the journal's scripts, if the agent asks for that. It notes which files are used from now on."""
     journal = os.environ.get("OOMFLEET_JOURNAL")
     if journal:
@@ -766,13 +789,14 @@ def keep_journal(ending: str = ".py") -> None:
 
 class Parent:
     def __init__(self):
+        # Threads of imported libraries are idle at a fork and gone in the child, which uses none of them.
+        warnings.filterwarnings("ignore", message=".*use of fork.*", category=DeprecationWarning)
         self.card, self.mps = open_card(), Mps()
+        self.is_warm_interpreter = False
         self.run_id, self.pid, self.ballast_pid = None, None, None
         self.buffer = b""
 
     def hello(self):
-        # Threads of imported libraries are idle at a fork and gone in the child, which uses none of them.
-        warnings.filterwarnings("ignore", message=".*use of fork.*", category=DeprecationWarning)
         import torch
 
         try:
@@ -791,6 +815,18 @@ class Parent:
              transformers=transformers_version, cuda=torch.version.cuda or "", quota_kinds=kinds)
         gc.collect()
         gc.freeze()
+
+    def warm_up(self, arguments: list[str]) -> None:
+        """Takes the place of hello in a job's warm interpreter."""
+        imports = SharedImports(arguments, VIRTUAL)
+        if not imports.plan["target"]:  # a command's journal is kept by the recorder's hook
+            keep_journal(".py")
+            keep_journal(".looks.py")
+        imports.load()
+        self.is_warm_interpreter = True
+        torch = sys.modules["torch"]
+        emit("hello", protocol=PROTOCOL, pid=os.getpid(), python=sys.version.split()[0], torch=torch.__version__,
+             transformers="", cuda=torch.version.cuda or "", quota_kinds=["allocator", "device"])
 
     def start(self, request):
         self.run_id = request["id"]
@@ -811,18 +847,27 @@ class Parent:
         before = self.card.used()
         pid = os.fork()
         if pid == 0:
-            os.setpgid(0, 0)
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
-            os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
             os.environ.update(extra)
-            if request.get("journal"):
-                os.environ["OOMFLEET_JOURNAL"] = request["journal"]
-            if request.get("command"):
-                become_command(request)
-            if request.get("launcher") or needs_new_interpreter(request.get("env") or {}):
-                become_new_interpreter(request, before)
-            child(request, before)
+            self.become_run(request, before)
         self.pid = pid
+
+    def become_run(self, request: dict, used_before: "int | None") -> None:
+        """Never returns."""
+        os.setpgid(0, 0)
+        self.stop_listening()
+        with open(os.devnull, "rb") as nothing:
+            os.dup2(nothing.fileno(), 0)
+        if request.get("journal"):
+            os.environ["OOMFLEET_JOURNAL"] = request["journal"]
+        if self.is_warm_interpreter:
+            draw_new_seeds()
+        if request.get("command", {}).get("is_script"):
+            become_script(request)
+        if request.get("command"):
+            become_command(request)
+        if request.get("launcher") or request.get("new_interpreter"):
+            become_runner(request, "--once", json.dumps([{**request, "launcher": []}, used_before]))
+        child(request, used_before)
 
     def start_ballast(self, leave, env):
         read_fd, write_fd = os.pipe()
@@ -879,12 +924,22 @@ class Parent:
             emit("exited", id=self.run_id, code=os.WEXITSTATUS(status) if status is not None else code)
         self.run_id = None
 
+    def stop_listening(self) -> None:
+        """Undoes in a child what serve has done about signals."""
+        signal.set_wakeup_fd(-1)
+        for descriptor in self.wake_pipe:
+            os.close(descriptor)
+        for number, handler in self.earlier_handlers.items():
+            signal.signal(number, signal.SIG_DFL if handler is None else handler)
+
     def serve(self):
-        wake_read, wake_write = os.pipe()
+        wake_read, wake_write = self.wake_pipe = os.pipe()
         os.set_blocking(wake_write, False)
         signal.set_wakeup_fd(wake_write)
-        signal.signal(signal.SIGCHLD, lambda *_: None)
-        signal.signal(signal.SIGTERM, lambda *_: (self.kill(), self.mps.stop(), os._exit(0)))
+        self.earlier_handlers = {
+            signal.SIGCHLD: signal.signal(signal.SIGCHLD, lambda *_: None),
+            signal.SIGTERM: signal.signal(signal.SIGTERM, lambda *_: (self.kill(), self.mps.stop(), os._exit(0))),
+        }
         while True:
             ready, _, _ = select.select([0, wake_read], [], [])
             if wake_read in ready:
@@ -914,11 +969,27 @@ class Parent:
         return True
 
 
+def serve_job(arguments: list[str]) -> int:
+    """The whole of a job's warm interpreter."""
+    parent = Parent()
+    try:
+        parent.warm_up(arguments)
+    except CannotFork as error:
+        emit("fault", message=str(error))
+        return 1
+    parent.serve()
+    return 0
+
+
 def main():
     if sys.argv[1:] == ["--inspect"]:
         inspect_torch()
         return 0
-    keep_journal()
+    if sys.argv[1:2] == ["--become-warm"]:
+        become_runner(json.loads(sys.argv[2]), WARM_OPTION, sys.argv[3])
+    if sys.argv[1:2] == [WARM_OPTION]:
+        return serve_job(sys.argv[2:])
+    keep_journal(".py")
     if len(sys.argv) == 3 and sys.argv[1] == "--once":
         child(*json.loads(sys.argv[2]))
     parent = Parent()

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/security/sandbox"
@@ -49,14 +48,11 @@ func (j Journal) isStandIn(path string) bool { return j.isRealFolder != nil && j
 
 // RenamePaths passes the journal's text through a function that replaces some paths by others.
 func (j Journal) RenamePaths(rename func(string) string) error {
-	text, err := os.ReadFile(j.Path)
-	if err == nil {
-		err = os.WriteFile(j.Path, []byte(rename(string(text))), 0o600)
-	}
+	text, err := j.Read()
 	if err != nil {
-		return fmt.Errorf("rewrite the list of a run's files: %w", err)
+		return err
 	}
-	return nil
+	return j.Write(rename(text))
 }
 
 // PathOf returns the path of a file that Usage.Files names.

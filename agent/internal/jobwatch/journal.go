@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
@@ -93,6 +94,8 @@ type entries struct {
 	missingSubmodules []string
 	// variables are those that were looked up in vain, each as the file that asked and its name.
 	variables []string
+	// loads are the files that were executed and the variables that were set, in order.
+	loads []forking.Load
 	// looks are the entries of looks.py.
 	looks []look
 }
@@ -108,7 +111,12 @@ func parseJournal(text string) entries {
 		case 'r':
 			e.note(path, use{read: true})
 		case 'x':
+			if !e.files[path].ran {
+				e.loads = append(e.loads, forking.Load{File: path})
+			}
 			e.note(path, use{ran: true})
+		case 'n':
+			e.loads = append(e.loads, forking.Load{File: filepath.Dir(path), Variable: filepath.Base(path)})
 		case 'w':
 			e.note(path, use{wrote: true, generated: e.files[path] == use{}})
 		case 'c':

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
 LETTERS.update({"missing module": "m", "missing submodule": "u", "missing variable": "e"})
 EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
+EVENTS.update({"os.putenv", "os.unsetenv"})
 # Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.
 CACHE_TAG = f".{sys.implementation.cache_tag}."
 
@@ -60,6 +61,8 @@ class Journal:
             self.note("w", args[1], args[3])
         elif event == "os.remove":
             self.note("w", *args)
+        elif event in {"os.putenv", "os.unsetenv"}:
+            self.note_assignment(*args)
         else:
             self.note_shell_scripts(args[1] if event == "subprocess.Popen" else args)
 
@@ -122,6 +125,17 @@ class Journal:
         while frame.f_back and (frame.f_globals is globals() or frame.f_globals.get("__name__") in GO_BETWEENS):
             frame = frame.f_back
         self.audit("missing variable", (f"{frame.f_code.co_filename}/{name}",))
+
+    def note_assignment(self, name: bytes, value: bytes | None = None) -> None:
+        """Notes a variable that changes, below the file whose top-level code is running."""
+        if name.startswith(b"OOMFLEET_") or os.environ._data.get(name) == value:  # type: ignore[attr-defined]
+            return
+        frame = sys._getframe()
+        while frame.f_back and frame.f_code.co_name != "<module>":
+            if frame.f_code.co_filename == "<frozen importlib._bootstrap>":  # a finder does it for the next import
+                return
+            frame = frame.f_back
+        self.note("n", f"{frame.f_code.co_filename}/{os.fsdecode(name)}")
 
     def note(self, letter: str, name: str | bytes | int | None, dir_fd: int = -1) -> None:
         if name in (None, self.path) or isinstance(name, int):

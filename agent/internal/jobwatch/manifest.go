@@ -1,7 +1,6 @@
 package jobwatch
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
 	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -49,6 +49,8 @@ type Usage struct {
 	Files leftover.Files
 	// Wanted are those of Run.Withheld that the job has asked for.
 	Wanted []string
+	// Loads is what a warm interpreter's plan is made from.
+	Loads []forking.Load
 }
 
 // collector sorts the entries of one journal into parts.
@@ -70,11 +72,11 @@ type collector struct {
 
 // Manifest reads the journal of a run that has ended. If its place has no search path, the run's own is taken.
 func (r *Reader) Manifest(run Run) (Usage, error) {
-	text, err := os.ReadFile(run.Journal.Path)
+	text, err := run.Journal.Read()
 	if err != nil {
-		return Usage{}, fmt.Errorf("read the list of a run's files: %w", err)
+		return Usage{}, err
 	}
-	noted := parseJournal(string(text))
+	noted := parseJournal(text)
 	noted.searchPath = slices.DeleteFunc(noted.searchPath, func(path string) bool { return isIn(path, run.Ignored...) })
 	if run.Place.SearchPath == nil {
 		run.Place.SearchPath = noted.searchPath
@@ -100,6 +102,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	c.readValues()
 	c.used.Outputs = c.outputs.First(maxOutputs).Sorted()
 	c.used.Wanted = c.findWanted()
+	c.used.Loads = c.listLoads()
 	if len(run.Words) > 0 || len(noted.looks) > 0 {
 		c.used.Files = c.readLooks()
 	}

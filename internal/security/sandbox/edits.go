@@ -41,19 +41,21 @@ func (k *Kept) noteOriginals() {
 }
 
 // takeEdits drops each entry that hides an edit, as the edit would have replaced the job's version of a real file.
-func (k *Kept) takeEdits() (err error) {
+// It reports whether one of them was an overlay's.
+func (k *Kept) takeEdits() (hasChangedOverlay bool, err error) {
 	c := k.plan.fileCopy()
 	k.walk(func(e entry) {
 		if !k.hidesEdit(e) {
 			return
 		}
 		delete(k.originals, e.path)
+		hasChangedOverlay = hasChangedOverlay || !e.isInCopy
 		err = errors.Join(err, Remove(e.path))
 		if info, missing := os.Lstat(e.real); e.isInCopy && missing == nil {
 			err = errors.Join(err, c.linkEntry(e.path, e.real, info.Mode().Type()))
 		}
 	})
-	return err
+	return hasChangedOverlay, err
 }
 
 func (k *Kept) hidesEdit(e entry) bool {

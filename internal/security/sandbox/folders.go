@@ -45,11 +45,7 @@ func listWritableFolders(command []string, m mode) (folders []folder) {
 		named[findNearestFolder(path)] = false
 	}
 	for _, word := range append([]string{here}, command[1:]...) {
-		_, path := splitPath(word)
-		if strings.HasPrefix(path, "../") {
-			path = filepath.Join(here, path)
-		}
-		named[findNearestFolder(path)] = true
+		named[findNamedFolder(here, word)] = true
 	}
 	for _, path := range slices.Sorted(maps.Keys(named)) {
 		if path != "/" && !isSystem(path) {
@@ -61,6 +57,15 @@ func listWritableFolders(command []string, m mode) (folders []folder) {
 		}
 	}
 	return folders
+}
+
+// findNamedFolder returns the folder that an argument leads to, or "/" if it leads nowhere but below the present one.
+func findNamedFolder(here, word string) string {
+	_, path := splitPath(word)
+	if strings.HasPrefix(path, "../") {
+		path = filepath.Join(here, path)
+	}
+	return findNearestFolder(path)
 }
 
 func (f *folder) findForeign() {

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // Kept is the sandbox of a job that runs many times, one run after the other. Each run sees what the earlier ones have
@@ -59,6 +62,9 @@ func RemoveAbandoned(prefix string) (err error) {
 
 // Run is one run in a Kept sandbox. Its folders may differ from those of the others.
 type Run struct {
+	// NeedsNewMounts says that a process which has stayed in the sandbox would not see all of the user's edits.
+	NeedsNewMounts bool
+
 	plan  plan
 	named []string
 }
@@ -76,13 +82,20 @@ func (k *Kept) Begin(shared, arguments []string) (run Run, err error) {
 		return run, errors.New("something has removed the folder " + k.plan.Scratch)
 	}
 	now := time.Now()
-	err = k.takeEdits()
+	run.NeedsNewMounts, err = k.takeEdits()
 	k.began = now
 	return run, err
 }
 
 // End notes which of the user's files the job's changes hide. No process of the run may be left.
 func (k *Kept) End() { k.noteOriginals() }
+
+// ListNamedFolders returns the folders that the run's arguments add to those in which it may write, if it starts in dir.
+func (r Run) ListNamedFolders(dir string) []string {
+	dir, _ = filepath.Abs(dir) // it fails only if the present folder is gone
+	folders := lists.Map(r.named, func(word string) string { return findNamedFolder(dir, word) })
+	return slices.DeleteFunc(folders, func(folder string) bool { return isInside(folder, r.plan.Shared...) })
+}
 
 // Argument is what Launch needs before a command.
 func (r Run) Argument() string {

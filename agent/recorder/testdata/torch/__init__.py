@@ -8,6 +8,7 @@ from . import cuda
 
 __version__ = os.environ.get("STAND_IN_TORCH", "2.11.0+cu130")
 version = SimpleNamespace(cuda="13.0")
+default_generator = SimpleNamespace(seed=lambda: None)
 
 
 class _ConvNd:

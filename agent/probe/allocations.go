@@ -1,4 +1,4 @@
-package agent
+package probe
 
 import (
 	"crypto/sha256"
@@ -8,12 +8,12 @@ import (
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 )
 
-// digestAllocations returns a digest of what a recording asked for and freed, in order, and of the segments that the
+// DigestAllocations returns a digest of what a recording asked for and freed, in order, and of the segments that the
 // allocator took for it. Addresses and times are left out, since they differ between equal runs.
-func digestAllocations(events []allocator.Event) string {
+func (o Observation) DigestAllocations() string {
 	sum := sha256.New()
 	var row []byte
-	for _, event := range events {
+	for _, event := range o.Events {
 		if event.Action == allocator.FreeCompleted { // its place depends on when the GPU finishes
 			continue
 		}

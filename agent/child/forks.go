@@ -1,0 +1,162 @@
+package child
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/internal/forking"
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// cannotForkError says why a job's runs cannot be forked, as a clause about the job.
+type cannotForkError string
+
+func (e cannotForkError) Error() string { return string(e) }
+
+// errStaleFork is returned for a forked run that does not count, since a file of its imports has changed meanwhile.
+var errStaleFork = errors.New("a file has changed since the warm interpreter read it")
+
+// taskRuns makes the runs that one task of a user's job takes.
+type taskRuns struct {
+	prober *Prober
+	start  *forking.Start
+	group  *forking.Group
+	// seconds is the sum of their Evidence.Seconds.
+	seconds float64
+}
+
+// runForkedOrFresh forks a task from a warm interpreter where that is known to make no difference.
+func (p *Prober) runForkedOrFresh(ctx context.Context, task proto.Task) (observed, error) {
+	start, freshBecause := p.findStart(task)
+	if start == nil {
+		seen, err := p.runOnce(ctx, task, nil)
+		seen.Evidence.FreshBecause = freshBecause
+		return seen, err
+	}
+	runs := taskRuns{prober: p, start: start, group: start.GroupOf(task.Cell)}
+	seen, err := runs.run(ctx, task)
+	seen.Evidence.Seconds = runs.seconds
+	return seen, err
+}
+
+// findStart returns nil for a task that no warm interpreter serves, and for a command also the reason.
+func (p *Prober) findStart(task proto.Task) (start *forking.Start, freshBecause string) {
+	cell := task.Cell
+	_, isCommand := cell.Workload.Command()
+	// Outside a sandbox, a function is forked from the runner itself.
+	isServed := isCommand || (cell.Workload.IsFunction() && p.cfg.Sandbox != nil)
+	// A spot check looks for changes that no file shows.
+	if !isServed || task.SpotCheck || p.imported.Load() == nil {
+		return nil, ""
+	}
+	python, isPlain := forking.ParsePython(p.cfg.Commands[cell.Workload.Name].Words.For(cell))
+	if isCommand && !isPlain {
+		return nil, "its command is not plain Python"
+	}
+	if cell.QuotaKind == proto.QuotaProcess {
+		return nil, "a process quota needs the runner's MPS server"
+	}
+	python.Arguments = nil
+	key := fmt.Sprintf("%q %q", python, runner.ReadAtImport(cell.Env))
+	known := p.memoryOf(cell.Workload)
+	if known.starts[key] == nil {
+		known.starts[key] = forking.NewStart(python)
+	}
+	return known.starts[key], ""
+}
+
+func (r *taskRuns) run(ctx context.Context, task proto.Task) (observed, error) {
+	seen, hasForked, err := r.tryFork(ctx, task)
+	if ctx.Err() != nil || (hasForked && err == nil && seen.describe().IsAboutMemory()) {
+		return seen, err
+	}
+	// Any other failure may be the fork's own.
+	hasFailed := hasForked && err == nil
+	if reason, isLasting := errors.AsType[cannotForkError](err); isLasting {
+		r.group.FreshBecause = string(reason)
+	} else if err != nil {
+		r.prober.cfg.Log.Info("a forked run does not count", "task", task.ID, "why", err)
+	}
+	if hasFailed || err != nil {
+		r.prober.endWarm(task.Cell.Workload.Name)
+	}
+	seen, err = r.runFresh(ctx, task)
+	if err == nil && hasFailed && seen.describe().HasPassed() {
+		r.group.FreshBecause = describeDifference(task.Cell, "failed")
+		seen.Evidence.FreshBecause = r.group.FreshBecause
+	}
+	return seen, err
+}
+
+// tryFork forks a task if it lies between two fresh runs, and forks have equalled those.
+func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed, hasForked bool, err error) {
+	ends := r.group.FindEnds(task)
+	if ends == nil {
+		return seen, false, nil
+	}
+	for _, end := range ends {
+		if err := r.confirm(ctx, end); err != nil {
+			return seen, false, err
+		}
+	}
+	seen, err = r.runForked(ctx, task)
+	return seen, true, err
+}
+
+// confirm repeats a fresh run in a fork, unless that has been done.
+func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) error {
+	if fresh.IsConfirmed {
+		return nil
+	}
+	task := fresh.Task
+	// A library whose threads are gone in a fork waits for them for ever.
+	task.TimeoutSeconds = min(task.TimeoutSeconds, int((time.Minute + 3*fresh.Run.Took).Seconds()))
+	forked, err := r.runForked(ctx, task)
+	if err != nil {
+		return err
+	}
+	difference := forking.FindDifference(fresh.Run, forked.describe(), sizeNoise)
+	if difference != "" { // the fresh run may have been the one that filled a cache, such as a compiler's
+		again, err := r.runFresh(ctx, fresh.Task)
+		if err != nil {
+			return err
+		}
+		difference = forking.FindDifference(again.describe(), forked.describe(), sizeNoise)
+	}
+	if difference != "" || !forked.describe().IsAboutMemory() {
+		return cannotForkError(describeDifference(task.Cell, cmp.Or(difference, "failed")))
+	}
+	fresh.IsConfirmed = true
+	return nil
+}
+
+func describeDifference(cell proto.Cell, how string) string {
+	return fmt.Sprintf("a forked run at length %d and batch %d %s", cell.SeqLen, cell.Batch, how)
+}
+
+func (r *taskRuns) runFresh(ctx context.Context, task proto.Task) (observed, error) {
+	seen, err := r.prober.runOnce(ctx, task, nil)
+	r.seconds += seen.Evidence.Seconds
+	if err == nil {
+		seen.Evidence.FreshBecause = r.group.AddFresh(task, seen.describe(), seen.loads)
+	}
+	return seen, err
+}
+
+func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, error) {
+	plan := r.start.Plan()
+	seen, err := r.prober.runOnce(ctx, task, plan)
+	r.seconds += seen.Evidence.Seconds
+	if name := plan.FindNewVariable(seen.loads, task.Cell.Env); err == nil && name != "" {
+		return seen, cannotForkError("it sets " + name + " only in some of its runs")
+	}
+	return seen, err
+}
+
+func (o observed) describe() forking.Run {
+	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took}
+}

@@ -1,0 +1,284 @@
+package child
+
+import (
+	"archive/zip"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/test/torchtest"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// forkLibrary is an installed package that knows whether it was imported before a fork.
+const forkLibrary = `import os, subprocess, tempfile  # torch imports these too, as the runner does
+IMPORTED_BY = os.getpid()
+SETTING = os.environ.get("SETTING")
+def how(): return "fresh" if os.getpid() == IMPORTED_BY else "forked"
+`
+
+// forkScript says how it ran, and needs as many MiB as its length.
+const forkScript = `import os, sys, torch, library
+length = int(sys.argv[1])
+print(library.how(), end="", file=sys.stderr)
+held = torch.hold(length)
+`
+
+// forkJob is a job whose torch and library are installed.
+type forkJob struct {
+	*Prober
+	t            *testing.T
+	folder, site string
+	env          map[string]string
+}
+
+func newForkJob(t *testing.T, command string, files map[string]string, changes ...func(*Config)) forkJob {
+	t.Helper()
+	job := forkJob{t: t, folder: t.TempDir(), site: filepath.Join(t.TempDir(), "site-packages")}
+	if err := os.CopyFS(filepath.Join(job.site, "torch"), os.DirFS(torchtest.StandIn(t)+"/torch")); err != nil {
+		t.Fatal(err)
+	}
+	writeFiles(t, job.site, map[string]string{
+		"library.py": forkLibrary, "library-1.dist-info/RECORD": "library.py,sha256=first,1\n",
+	})
+	writeFiles(t, job.folder, files)
+	job.Prober = newTestProber(t, "", func(cfg *Config) {
+		cfg.Meter, cfg.WorkDir = emptyCard{}, t.TempDir()
+		cfg.Commands = map[string]Command{"job": {strings.Fields(command), job.folder}}
+		cfg.Extra = []string{"PYTHONPATH=" + job.site, "PYTHONDONTWRITEBYTECODE=1"}
+		var err error
+		if cfg.Command, err = PythonCommand("python3", cfg.WorkDir); err != nil {
+			t.Fatal(err)
+		}
+		for _, change := range changes {
+			change(cfg)
+		}
+	})
+	if _, err := job.Describe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return job
+}
+
+func newForkScript(t *testing.T, script string, changes ...func(*Config)) forkJob {
+	t.Helper()
+	return newForkJob(t, "python job.py {seq_len}", map[string]string{"job.py": script}, changes...)
+}
+
+// run makes a recording, or a probe if there is a quota.
+func (job forkJob) run(length int, quota proto.Bytes) probe.Observation {
+	job.t.Helper()
+	task := taskOf("job")
+	task.Cell.Workload.Params = map[string]string{proto.ParamCommand: job.cfg.Commands["job"].Words.String()}
+	task.Cell.SeqLen, task.Cell.Env, task.Quota = length, job.env, quota
+	if quota == 0 {
+		task.Kind = proto.TaskRecord
+	}
+	seen, err := job.Run(job.t.Context(), task)
+	if err != nil {
+		job.t.Fatal(err)
+	}
+	return seen
+}
+
+// expect records a length, and fails unless the job passes and says something.
+func (job forkJob) expect(length int, said string) probe.Observation {
+	job.t.Helper()
+	seen := job.run(length, 0)
+	if e := seen.Evidence; e.StderrTail != said || e.Phase != "done" {
+		job.t.Fatalf("at length %d the job says %q in phase %q, want %q; %s %s",
+			length, e.StderrTail, e.Phase, said, e.Message, e.FreshBecause)
+	}
+	return seen
+}
+
+// recordEnds makes the two fresh runs with which a sweep begins.
+func (job forkJob) recordEnds() {
+	job.t.Helper()
+	job.run(20, 0)
+	job.run(80, 0)
+}
+
+// inBothPlaces runs a test on the real files, and in a sandbox.
+func inBothPlaces(t *testing.T, test func(*testing.T, func(*Config))) {
+	t.Run("real files", func(t *testing.T) { t.Parallel(); test(t, func(*Config) {}) })
+	t.Run("sandbox", func(t *testing.T) { t.Parallel(); test(t, inSandbox) })
+}
+
+func TestSizesBetweenTwoComparedRunsAreForked(t *testing.T) {
+	t.Parallel()
+	inBothPlaces(t, func(t *testing.T, place func(*Config)) {
+		job := newForkScript(t, forkScript, place)
+		fresh := job.expect(20, "fresh")
+		job.expect(80, "fresh")
+		forked := job.expect(40, "forked")
+		if e := forked.Evidence; e.Runs != 3 || e.FreshBecause != "" || *e.Meters.PeakAllocated != 40*proto.MiB {
+			t.Errorf("the first fork must come with one at each end: %+v", e)
+		}
+		if a, b := fresh.Evidence.Manifest.Parts, forked.Evidence.Manifest.Parts; !maps.Equal(a, b) {
+			t.Errorf("a fresh run has used %v, and a fork %v", a, b)
+		}
+		if runs := job.expect(60, "forked").Evidence.Runs; runs != 1 {
+			t.Errorf("a later fork takes %d runs", runs)
+		}
+		refused := job.run(60, 30*proto.MiB).Evidence
+		isOOM := refused.Exception == "OutOfMemoryError" && *refused.ExitCode == 1
+		if !isOOM || !strings.HasPrefix(refused.StderrTail, "forked") {
+			t.Errorf("a fork under a low cap: %+v", refused)
+		}
+		job.expect(100, "fresh")
+		job.expect(90, "forked")
+
+		job.env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "max_split_size_mb:64"}
+		job.expect(40, "fresh")
+	})
+}
+
+func TestAForkRunsItsCommandAsPythonWould(t *testing.T) {
+	t.Parallel()
+	const report = forkScript + `import own
+facts = [__name__, sys.argv[0], sys.path[0], globals().get("__file__"), os.getcwd(), sys.flags.optimize, sorted(os.environ)]
+print("", own.LENGTH, facts, sys.orig_argv[1:-1], end="", file=sys.stderr)
+`
+	files := map[string]string{"job.py": report, "own.py": "import sys\nLENGTH = sys.argv[1]"}
+	for _, command := range []string{"python job.py", "python3 -O -X utf8 ./job.py", "python -m job"} {
+		job := newForkJob(t, command+" {seq_len}", files)
+		said := job.run(20, 0).Evidence.StderrTail
+		job.run(80, 0)
+		job.expect(40, strings.Replace(said, "fresh 20", "forked 40", 1))
+	}
+}
+
+func TestAForkEndsAsPythonWould(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, forkScript+`import atexit, threading, zipfile
+plain = open(f"{length}.txt", "w")
+plain.write("buffered")
+archive = zipfile.ZipFile(f"{length}.zip", "w")
+archive.writestr("entry", "text")
+atexit.register(plain.write, ", at exit")
+threading.Thread(target=lambda: (threading.main_thread().join(), plain.write(", by a thread"))).start()
+`)
+	job.recordEnds()
+	job.expect(40, "forked")
+	text, _ := os.ReadFile(filepath.Join(job.folder, "40.txt"))
+	if string(text) != "buffered, by a thread, at exit" {
+		t.Errorf("the fork has left %q", text)
+	}
+	archive, err := zip.OpenReader(filepath.Join(job.folder, "40.zip"))
+	if err != nil {
+		t.Fatalf("an archive gets its index when it is released: %v", err)
+	}
+	defer archive.Close()
+}
+
+func TestAJobSaysWhyItRunsFresh(t *testing.T) {
+	t.Parallel()
+	for why, script := range map[string]string{
+		"it sets SETTING before it imports torch":           "import os\nos.environ['SETTING'] = '1'\n" + forkScript,
+		"a forked run at length 20 and batch 1 allocated":   forkScript + "if library.how() == 'forked': torch.hold(10)",
+		"a forked run at length 80 and batch 1 ended":       forkScript + "assert length < 80 or library.how() == 'fresh'",
+		"a forked run at length 40 and batch 1 failed":      forkScript + "assert length != 40 or library.how() == 'fresh'",
+		"it sets SETTING only in some of its runs":          forkScript + "if length == 40: os.environ['SETTING'] = '1'",
+		"its module base64 has the name of one of Python's": "open('base64.py', 'a')\n" + forkScript,
+	} {
+		t.Run(why, func(t *testing.T) {
+			t.Parallel()
+			job := newForkScript(t, script)
+			job.recordEnds()
+			for _, length := range []int{40, 60} {
+				if got := job.expect(length, "fresh").Evidence.FreshBecause; !strings.HasPrefix(got, why) {
+					t.Errorf("at length %d: %q", length, got)
+				}
+			}
+		})
+	}
+	job := newForkJob(t, "env python3 job.py {seq_len}", map[string]string{"job.py": forkScript})
+	if got := job.expect(20, "fresh").Evidence.FreshBecause; got != "its command is not plain Python" {
+		t.Error(got)
+	}
+}
+
+// Each of these jobs gets torch from the warm interpreter, and imports the library itself.
+func TestImportsThatForksCannotShareAreLeftToThem(t *testing.T) {
+	t.Parallel()
+	const isTorchShared = "print('', sys.modules['first'].BY != os.getpid(), library.SETTING, end='', file=sys.stderr)"
+	for name, c := range map[string]struct{ script, library, setting string }{
+		"a variable":     {script: "os.environ['SETTING'] = sys.argv[1]\n", setting: "40"},
+		"CUDA":           {library: "import torch\ntorch.cuda.current_device()\n", setting: "None"},
+		"a thread":       {library: "import threading as t\nt.Thread(target=t.Event().wait, daemon=True).start()\n", setting: "None"},
+		"the job's code": {library: "import own\n", setting: "None"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			script := "import os, sys, torch, first\n" + c.script + forkScript + isTorchShared
+			files := map[string]string{"job.py": script, "own.py": "import sys\nassert sys.argv[1:]"}
+			job := newForkJob(t, "python job.py {seq_len}", files)
+			writeFiles(t, job.site, map[string]string{
+				"first.py": "import os\nBY = os.getpid()", "library.py": forkLibrary + c.library,
+			})
+			job.recordEnds()
+			job.expect(40, "fresh True "+c.setting)
+		})
+	}
+}
+
+func TestAForkSeesWhatHasChangedSinceItsInterpreterStarted(t *testing.T) {
+	t.Parallel()
+	inBothPlaces(t, func(t *testing.T, place func(*Config)) {
+		job := newForkScript(t, forkScript+"print('', library.NAME, open('data.csv').read(), end='', file=sys.stderr)", place)
+		replace := func(folder, name, text string) {
+			writeFiles(t, folder, map[string]string{"new": text})
+			if err := os.Rename(filepath.Join(folder, "new"), filepath.Join(folder, name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		replace(job.site, "library.py", forkLibrary+"NAME = 'old'")
+		replace(job.folder, "data.csv", "old")
+		job.recordEnds()
+		job.expect(40, "forked old old")
+		replace(job.folder, "data.csv", "new")
+		job.expect(40, "forked old new")
+		replace(job.site, "library.py", forkLibrary+"NAME = 'new'")
+		job.expect(40, "forked new new")
+
+		// Another version of the job is compared anew.
+		writeFiles(t, job.site, map[string]string{"library-1.dist-info/RECORD": "library.py,sha256=other,1\n"})
+		job.expect(40, "fresh new new")
+	})
+}
+
+func TestAForkStaysInItsSandbox(t *testing.T) {
+	t.Parallel()
+	script := forkScript + `print("", os.path.exists(f"{length}.pt"), os.listdir(sys.argv[2]), end="", file=sys.stderr)
+for name in (f"{length}.pt", "last.pt", sys.argv[2] + "/out"):
+    open(name, "w").write("rubbish")
+`
+	job := newForkJob(t, "python job.py {seq_len} {scratch}", map[string]string{"job.py": script, "last.pt": "real"}, inSandbox)
+	job.recordEnds()
+	if left := job.expect(40, "forked False []").Files.Left; len(left) != 1 || left[0] != "40.pt" {
+		t.Errorf("the fork has left %q", left)
+	}
+	if _, isFound := job.expect(40, "forked True []").Files.Found["40.pt"]; !isFound {
+		t.Error("the second fork must be seen to find the first one's file")
+	}
+	files, _ := filepath.Glob(job.folder + "/*.pt")
+	if text, _ := os.ReadFile(job.folder + "/last.pt"); len(files) != 1 || string(text) != "real" {
+		t.Errorf("the real files are %q, and the checkpoint holds %q", files, text)
+	}
+}
+
+func TestAnIdleWarmInterpreterEndsAndComesBack(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, forkScript, func(cfg *Config) { cfg.Timing.Warm = time.Nanosecond })
+	job.recordEnds()
+	job.expect(40, "forked")
+	<-job.warm["job"].tree.ended
+	if runs := job.expect(60, "forked").Evidence.Runs; runs != 1 {
+		t.Errorf("the comparisons still hold, but it took %d runs", runs)
+	}
+}

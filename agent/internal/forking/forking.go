@@ -1,0 +1,178 @@
+// Package forking decides which runs of a job may be forked from a warm interpreter, and what that may import. It is
+// pure: package jobwatch finds what a run has loaded, and package child makes the runs.
+//
+// A job begins with fresh runs. Once a size lies between two of those, both are repeated in forks. If these equal the
+// fresh runs, all sizes between the two are forked. The coordinator hands out a sweep's smallest and largest cell
+// first, so an agent mostly needs no other fresh runs.
+//
+// Start reading at Group.FindEnds, then Plan.
+package forking
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// maxForkedRun is the longest run that is worth comparing. Beyond it, two more runs cost more than all imports.
+const maxForkedRun = 2 * time.Minute
+
+// Start is what is known of one version of a job that starts in one way: with one interpreter and script, and with the
+// same variables for its imports. Its cells can share a warm interpreter.
+type Start struct {
+	python Python
+	groups map[string]*Group
+	plan   *Plan
+	// isPlanFixed says that forks have been compared, which vouches for no other plan.
+	isPlanFixed bool
+}
+
+// NewStart begins with no runs.
+func NewStart(python Python) *Start { return &Start{python: python, groups: map[string]*Group{}} }
+
+// Plan returns what the warm interpreter imports. It is there once a group has ends, and stays the same from then on.
+func (s *Start) Plan() *Plan {
+	s.isPlanFixed = true
+	return s.plan
+}
+
+// GroupOf returns the group of a cell.
+func (s *Start) GroupOf(cell proto.Cell) *Group {
+	key := fmt.Sprint(cell.Workload.WithJobVersion(""), cell.Driver, cell.ChunkSize, cell.QuotaKind,
+		proto.EnvString(cell.Env))
+	if s.groups[key] == nil {
+		s.groups[key] = &Group{start: s}
+	}
+	return s.groups[key]
+}
+
+// Group is the cells that differ only in length and batch.
+type Group struct {
+	// FreshBecause says why none of them is forked any more, or is empty.
+	FreshBecause string
+
+	start      *Start
+	references []*Reference
+}
+
+// Reference is a fresh run, against which a fork can be held.
+type Reference struct {
+	Task proto.Task
+	Run  Run
+	// IsConfirmed says that a fork has equalled it.
+	IsConfirmed bool
+}
+
+// Run is what can be compared of a run.
+type Run struct {
+	Evidence proto.Evidence
+	// Allocations is the digest of its events.
+	Allocations string
+	Took        time.Duration
+}
+
+// HasPassed reports whether the job came to its end.
+func (r Run) HasPassed() bool { return r.Evidence.Phase == "done" && r.Evidence.Exception == "" }
+
+// IsAboutMemory reports whether the job has passed, or has failed after the allocator refused it memory.
+func (r Run) IsAboutMemory() bool {
+	wasRefused := r.Evidence.Meters.NumOOMs != nil && *r.Evidence.Meters.NumOOMs > 0
+	return r.HasPassed() || (wasRefused && !r.Evidence.TimedOut)
+}
+
+// AddFresh takes a fresh run, and returns why the next of its size will be fresh too, if there is a lasting reason.
+func (g *Group) AddFresh(task proto.Task, run Run, loads []Load) (freshBecause string) {
+	isWhole := run.HasPassed() || (task.Kind == proto.TaskRecord && run.IsAboutMemory())
+	if g.FreshBecause != "" || !task.Watched() || !isWhole {
+		return g.FreshBecause
+	}
+	if run.Took > maxForkedRun {
+		return "its runs take minutes, so that forks would save little"
+	}
+	plan, why := newPlan(g.start.python, loads)
+	if g.FreshBecause = why; why != "" {
+		return why
+	}
+	// A job's first run may import more than the others, as when it fills a cache.
+	if !g.start.isPlanFixed && (g.start.plan == nil || run.HasPassed()) {
+		g.start.plan = plan
+	}
+	known := g.findReference(task.Cell)
+	if known == nil {
+		g.references = append(g.references, &Reference{Task: task, Run: run})
+	} else if !known.IsConfirmed {
+		*known = Reference{Task: task, Run: run}
+	}
+	return ""
+}
+
+func (g *Group) findReference(cell proto.Cell) *Reference {
+	for _, r := range g.references {
+		if isAtMost(r.Task.Cell, cell) && isAtMost(cell, r.Task.Cell) {
+			return r
+		}
+	}
+	return nil
+}
+
+func isAtMost(a, b proto.Cell) bool { return a.SeqLen <= b.SeqLen && a.Batch <= b.Batch }
+
+// FindEnds returns the references between which a task lies, or nil if it must run fresh. It may be forked once they
+// are confirmed.
+func (g *Group) FindEnds(task proto.Task) []*Reference {
+	own := g.findReference(task.Cell)
+	// Such a repeat shows whether the job is changed by its own files, and a fork would raise a second question.
+	isRepeat := task.Kind == proto.TaskRecord && own != nil && !own.IsConfirmed
+	below := lists.Keep(g.references, func(r *Reference) bool { return isAtMost(r.Task.Cell, task.Cell) })
+	above := lists.Keep(g.references, func(r *Reference) bool { return isAtMost(task.Cell, r.Task.Cell) })
+	if g.FreshBecause != "" || isRepeat || len(below) == 0 || len(above) == 0 {
+		return nil
+	}
+	return slices.Compact([]*Reference{chooseEnd(below, slices.MinFunc), chooseEnd(above, slices.MaxFunc)})
+}
+
+// chooseEnd prefers a reference that is confirmed already, and else the one that vouches for the most sizes.
+func chooseEnd(all []*Reference, outermost func([]*Reference, func(a, b *Reference) int) *Reference) *Reference {
+	if at := slices.IndexFunc(all, func(r *Reference) bool { return r.IsConfirmed }); at >= 0 {
+		return all[at]
+	}
+	return outermost(all, func(a, b *Reference) int {
+		return cmp.Compare(a.Task.Cell.SeqLen*a.Task.Cell.Batch, b.Task.Cell.SeqLen*b.Task.Cell.Batch)
+	})
+}
+
+// FindDifference says how a forked run differs from a fresh one, or returns "". noise is how far the size of a process
+// may be off.
+func FindDifference(fresh, forked Run, noise proto.Bytes) string {
+	a, b := fresh.Evidence, forked.Evidence
+	outsideA, isKnownA := findOutside(a.Meters)
+	outsideB, isKnownB := findOutside(b.Meters)
+	isSamePeak := reflect.DeepEqual(a.Meters.PeakAllocated, b.Meters.PeakAllocated) &&
+		reflect.DeepEqual(a.Meters.PeakReserved, b.Meters.PeakReserved)
+	switch {
+	case a.Phase != b.Phase || a.Exception != b.Exception || a.TimedOut != b.TimedOut:
+		return "ended in another way"
+	case !maps.Equal(a.Settings, b.Settings):
+		return "had other allocator settings"
+	case fresh.Allocations != forked.Allocations || !isSamePeak:
+		return "allocated differently"
+	case !reflect.DeepEqual(a.Steps, b.Steps) || !reflect.DeepEqual(a.Meters.Weights, b.Meters.Weights):
+		return "had other steps or weights"
+	case isKnownA != isKnownB || max(outsideA-outsideB, outsideB-outsideA) > noise:
+		return "held another amount outside PyTorch"
+	}
+	return ""
+}
+
+func findOutside(m proto.Meters) (amount proto.Bytes, isKnown bool) {
+	if m.ProcessPeak == nil || m.PeakReserved == nil {
+		return 0, false
+	}
+	return *m.ProcessPeak - *m.PeakReserved, true
+}

@@ -1,0 +1,92 @@
+package forking
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestParsePython(t *testing.T) {
+	for command, want := range map[string]string{
+		"python train.py -m 3":                      "{python [] [train.py] [-m 3]}",
+		"/env/bin/python3.12 -uB -W ignore train":   "{/env/bin/python3.12 [-uB -W ignore] [train] []}",
+		"python -Xutf8 -m tools.train 3":            "{python [-Xutf8] [-m tools.train] [3]}",
+		"python -m torch.distributed.run train.py":  "",
+		"python -I train.py":                        "",
+		"python -u":                                 "",
+		"torchrun train.py":                         "",
+		"sh -c python":                              "",
+		"/opt/python-tools/launch_python3 train.py": "",
+	} {
+		python, isPlain := ParsePython(strings.Fields(command))
+		if isPlain != (want != "") || (isPlain && fmt.Sprint(python) != want) {
+			t.Errorf("%s: %v, %t", command, python, isPlain)
+		}
+	}
+}
+
+func TestAPlanLeavesOutThePackageThatIsTheJob(t *testing.T) {
+	python, _ := ParsePython([]string{"python", "-m", "tool.train"})
+	plan, _ := newPlan(python, []Load{
+		{File: "tool/__init__.py", Module: "tool"},
+		{File: "torch/__init__.py", Module: "torch"},
+		{File: "torch/__init__.py", Module: "torch", Variable: "BY_AN_IMPORT"},
+		{File: "numpy/__init__.py", Module: "numpy"},
+		{File: "tool/train.py", Module: "tool.train", Variable: "BY_THE_JOB"},
+		{File: "scipy/__init__.py", Module: "scipy"},
+	})
+	if got := fmt.Sprint(plan.Files); got != "[torch/__init__.py numpy/__init__.py]" {
+		t.Error(got)
+	}
+}
+
+func taskAt(kind proto.TaskKind, length, batch int) proto.Task {
+	return proto.Task{Kind: kind, Cell: proto.Cell{SeqLen: length, Batch: batch}}
+}
+
+func TestOnlySizesBetweenTwoFreshRunsHaveEnds(t *testing.T) {
+	passed := Run{Evidence: proto.Evidence{Phase: "done"}}
+	loads := []Load{{File: "torch/__init__.py", Module: "torch"}}
+	group := NewStart(Python{}).GroupOf(proto.Cell{})
+	group.AddFresh(taskAt(proto.TaskRecord, 128, 8), passed, loads)
+	group.AddFresh(taskAt(proto.TaskRecord, 256, 8), passed, loads)
+	group.AddFresh(taskAt(proto.TaskRecord, 512, 32), passed, loads)
+	group.AddFresh(taskAt(proto.TaskRecord, 1024, 64), Run{Evidence: proto.Evidence{Exception: "KeyError"}}, loads)
+	group.AddFresh(taskAt(proto.TaskRecord, 2048, 64), Run{Evidence: passed.Evidence, Took: time.Hour}, loads)
+	for _, c := range []struct {
+		task proto.Task
+		want string
+	}{
+		{taskAt(proto.TaskRecord, 300, 20), "128x8 512x32 "},
+		{taskAt(proto.TaskProbe, 128, 8), "128x8 512x32 "},
+		{taskAt(proto.TaskRecord, 128, 8), ""},
+		{taskAt(proto.TaskRecord, 300, 4), ""},
+		{taskAt(proto.TaskRecord, 128, 33), ""},
+		{taskAt(proto.TaskRecord, 600, 32), ""},
+	} {
+		got := ""
+		for _, end := range group.FindEnds(c.task) {
+			got += fmt.Sprintf("%dx%d ", end.Task.Cell.SeqLen, end.Task.Cell.Batch)
+		}
+		if got != c.want {
+			t.Errorf("%s at %d x %d: %q, want %q", c.task.Kind, c.task.Cell.SeqLen, c.task.Cell.Batch, got, c.want)
+		}
+	}
+}
+
+func TestTheMemoryOutsidePyTorchMustAgree(t *testing.T) {
+	holding := func(process *proto.Bytes) Run {
+		return Run{Evidence: proto.Evidence{Meters: proto.Meters{PeakReserved: new(proto.GiB), ProcessPeak: process}}}
+	}
+	fresh := holding(new(2 * proto.GiB))
+	for process, differs := range map[*proto.Bytes]bool{
+		new(2*proto.GiB + 10*proto.MiB): false, new(2*proto.GiB - 20*proto.MiB): true, nil: true,
+	} {
+		if got := FindDifference(fresh, holding(process), 16*proto.MiB); (got != "") != differs {
+			t.Errorf("%v: %q", process, got)
+		}
+	}
+}

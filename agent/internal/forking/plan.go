@@ -1,0 +1,83 @@
+package forking
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
+// askNVML is the variable that a warm interpreter sets during its imports.
+const askNVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
+
+// Load is a file whose code a run has begun to execute, or else a variable that the top-level code of a file has set.
+type Load struct {
+	File     string
+	Variable string
+	// Module is the file's name as a module of an installed package, or "".
+	Module string
+	// IsOwn says that it belongs to neither a package, nor Python, nor the agent.
+	IsOwn bool
+}
+
+// Plan is what a warm interpreter reads when it starts.
+type Plan struct {
+	Options []string `json:"options"`
+	Target  []string `json:"target"`
+	// Modules are to be imported, in this order.
+	Modules []Module `json:"modules"`
+	// Files are all that those imports may execute, beside Python's own.
+	Files []string `json:"files"`
+	// variables are those that the job is known to set.
+	variables []string
+}
+
+// Module is one of an installed package.
+type Module struct {
+	Name string `json:"name"`
+	File string `json:"file"`
+}
+
+// newPlan takes the installed packages that a fresh run has imported. It stops at the first variable that anything but
+// their imports has set, since a later import may read it. Without torch among them, it says why the job runs fresh.
+func newPlan(python Python, loads []Load) (plan *Plan, freshBecause string) {
+	plan = &Plan{Options: append([]string{}, python.Options...), Target: python.Target, variables: listVariables(loads)}
+	freshBecause = "it imports no installed torch"
+	for _, load := range loads {
+		isOwn := load.IsOwn || (load.Module != "" && topLevel(load.Module) == python.ownPackage())
+		isShared := load.Module != "" && !isOwn
+		if load.Variable != "" && !isShared {
+			freshBecause = "it sets " + load.Variable + " before it imports torch"
+			break
+		}
+		if load.Variable == "" && !isOwn {
+			plan.Files = append(plan.Files, load.File)
+		}
+		if load.Variable == "" && isShared {
+			plan.Modules = append(plan.Modules, Module{Name: load.Module, File: load.File})
+		}
+	}
+	if !slices.ContainsFunc(plan.Modules, func(m Module) bool { return m.Name == "torch" }) {
+		return nil, freshBecause
+	}
+	return plan, ""
+}
+
+func listVariables(loads []Load) (names []string) {
+	for _, load := range loads {
+		if load.Variable != "" {
+			names = lists.AddNew(names, load.Variable)
+		}
+	}
+	return names
+}
+
+// FindNewVariable returns a variable that a forked run has set, and the run that gave the plan has not, or "". The
+// fork may have set it too late for an import. given are those that the runner sets in a fork.
+func (p *Plan) FindNewVariable(loads []Load, given map[string]string) string {
+	for _, name := range listVariables(loads) {
+		if _, isGiven := given[name]; !isGiven && name != askNVML && !slices.Contains(p.variables, name) {
+			return name
+		}
+	}
+	return ""
+}

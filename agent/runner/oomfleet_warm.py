@@ -1,0 +1,224 @@
+"""Imports a job's installed packages once, and runs its script in each fork as a new interpreter would."""
+
+import atexit
+import builtins
+import collections.abc
+import contextlib
+import ctypes
+import gc
+import importlib
+import importlib.machinery
+import io
+import json
+import os
+import runpy
+import sys
+import threading
+import types
+from typing import Any, NoReturn
+
+WARM_OPTION = "--warm"
+# With this, torch.cuda.is_available() asks NVML. Otherwise it starts the driver, which a fork could not use.
+ASK_NVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
+BUFFERED_FILES = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
+STANDARD_LIBRARY = os.path.dirname(os.__file__) + "/"
+
+
+class CannotFork(Exception):
+    """Its text says why, as a clause about the job."""
+
+
+def find_script_folder(target: "list[str]") -> "list[str]":
+    """Returns what Python puts in front of sys.path for a script, or for -m or -c and their argument."""
+    if getattr(sys.flags, "safe_path", False):
+        return []
+    if target[0] == "-c":
+        return [""]
+    return [os.getcwd() if target[0] == "-m" else os.path.dirname(os.path.realpath(target[0]))]
+
+
+def has_started_driver() -> bool:
+    """Reports whether any library has called cuInit."""
+    try:
+        driver = ctypes.CDLL("libcuda.so.1", mode=os.RTLD_NOLOAD)
+    except OSError:
+        return False
+    return bool(driver.cuDeviceGetCount(ctypes.byref(ctypes.c_int())) == 0)
+
+
+class QuickExit:
+    """Ends a script's fork without taking the shared packages apart, which takes longer than most short jobs.
+
+    Python has by then printed any error, waited for the script's threads, and called what was registered with atexit.
+    """
+
+    def __init__(self) -> None:
+        self.code: int | None = None
+        self.pid = 0
+        self.shared_modules: set[str] = set()
+
+    @contextlib.contextmanager
+    def follow(self) -> "collections.abc.Iterator[None]":
+        """Learns the exit code of the script that runs inside."""
+        self.pid = os.getpid()
+        self.shared_modules = set(sys.modules)
+        try:
+            yield
+        except SystemExit as stop:
+            self.code = stop.code if isinstance(stop.code, int) else int(stop.code is not None)
+            raise
+        except Exception:
+            self.code = 1
+            raise
+
+    def leave(self) -> None:
+        """The script's own objects are still released, since some write the end of a file when they are."""
+        if self.code is None or self.pid != os.getpid():
+            return
+        for name in ("last_exc", "last_value", "last_traceback"):
+            vars(sys).pop(name, None)
+        variables = vars(sys.modules["__main__"])
+        while variables:
+            variables.popitem()  # the newest first, so that it still finds what it was made with
+        for name in set(sys.modules) - self.shared_modules:
+            del sys.modules[name]
+        gc.collect()
+        files = (found for found in gc.get_objects() if type(found) in BUFFERED_FILES)
+        for file in (*files, sys.stdout, sys.stderr):
+            with contextlib.suppress(Exception):  # it is closed, or its reader is gone
+                file.flush()
+        ctypes.CDLL(None).fflush(None)
+        os._exit(self.code & 0xFF)
+
+
+quick_exit = QuickExit()
+
+
+class SharedImports:
+    """Imports the modules of a plan, which Plan in package forking describes, for as long as forks can share them.
+
+    An import cannot be undone. So at the first one that cannot be shared, the process starts over and stops before it.
+    """
+
+    def __init__(self, arguments: "list[str]", is_virtual: bool) -> None:
+        self.plan_file, *earlier_attempt = arguments
+        with open(self.plan_file, encoding="utf-8") as file:
+            self.plan = json.load(file)
+        self.modules = self.plan["modules"]
+        self.why_no_more = "it does not import torch"
+        if earlier_attempt:
+            self.modules = self.modules[: int(earlier_attempt[0])]
+            self.why_no_more = earlier_attempt[1]
+        self.is_virtual = is_virtual
+        self.allowed_files = set(self.plan["files"])
+        self.executed: set[str] = set()
+        self.position = 0
+        self.is_importing = False
+        self.start_cuda: Any = None
+        self.environ = dict(os.environ)
+        self.folder = os.getcwd()
+        self.interpreter = [sys.executable, *self.plan["options"]]
+        self.runner = os.path.abspath(sys.argv[0])
+
+    def load(self) -> None:
+        """Raises CannotFork if torch is not among the shared modules, since the forks would then gain nothing."""
+        target = self.plan["target"]
+        if target:
+            self.make_way_for_script(target)
+        atexit.register(quick_exit.leave)  # first, so that it comes after all that the packages register
+        sys.addaudithook(self.audit)
+        os.environ[ASK_NVML] = "1"
+        self.is_importing = True
+        for position, module in enumerate(self.modules):
+            self.position = position
+            if module["file"] not in self.executed and module["name"] not in sys.modules:
+                self.import_module(module["name"])
+        self.is_importing = False
+        if ASK_NVML in self.environ:
+            os.environ[ASK_NVML] = self.environ[ASK_NVML]
+        else:
+            del os.environ[ASK_NVML]
+        if "torch" not in sys.modules:
+            raise CannotFork(self.why_no_more)
+        if self.start_cuda:
+            sys.modules["torch"]._C._cuda_init = self.start_cuda
+        sys.stdout.flush()
+        sys.stderr.flush()
+        gc.freeze()  # a collection in a fork would copy every page
+
+    def make_way_for_script(self, target: "list[str]") -> None:
+        """Gives the packages the __main__, the search path and the program's name that they would find."""
+        self.runner_module = sys.modules["__main__"]
+        sys.modules["__main__"] = types.ModuleType("__main__")
+        script_folder = find_script_folder(target)
+        sys.path[: len(script_folder)] = script_folder
+        sys.argv[:] = target[:1]
+        for name in list(sys.modules):
+            own = importlib.machinery.PathFinder.find_spec(name, script_folder) if name.isidentifier() else None
+            if own and own.has_location and name not in ("__main__", "sitecustomize"):
+                raise CannotFork(f"its module {name} has the name of one of Python's")
+
+    def import_module(self, name: str) -> None:
+        with contextlib.suppress(Exception, SystemExit):  # it failed in the job too, which went on
+            importlib.import_module(name)
+        if threading.active_count() > 1:
+            self.start_over("starts a thread")
+        if not self.is_virtual and has_started_driver():  # a virtual driver needs no start
+            self.start_over("starts CUDA")
+
+    def audit(self, event: str, args: tuple) -> None:
+        if not self.is_importing:
+            return
+        if event == "open" and args[2] & (os.O_WRONLY | os.O_RDWR):  # torch writes a module, and imports it
+            self.allowed_files.add(args[0])
+        elif event == "exec":
+            self.check_code(args[0].co_filename)
+        elif event == "import" and args[1]:  # an extension module
+            self.check_code(args[1])
+
+    def check_code(self, file: str) -> None:
+        """Runs before a file's code does."""
+        self.executed.add(file)
+        is_standard = file.startswith(STANDARD_LIBRARY) and "-packages/" not in file
+        if not is_standard and os.path.abspath(file) not in self.allowed_files and os.path.isfile(file):
+            self.start_over(f"runs {os.path.basename(file)}, which is not part of the job's installed packages")
+        core: Any = getattr(sys.modules.get("torch"), "_C", None)
+        if self.start_cuda is None and hasattr(core, "_cuda_init"):
+            self.start_cuda = core._cuda_init
+            core._cuda_init = lambda: self.start_over("starts CUDA")
+
+    def start_over(self, what_it_does: str) -> NoReturn:
+        self.is_importing = False
+        why = f"importing {self.modules[self.position]['name']} {what_it_does}"
+        os.chdir(self.folder)
+        words = [*self.interpreter, self.runner, WARM_OPTION, self.plan_file, str(self.position), why]
+        os.execve(words[0], words, self.environ)
+
+
+def draw_new_seeds() -> None:
+    """Without this, all forks would draw the same numbers. Python's own generator does it by itself."""
+    sys.modules["torch"].default_generator.seed()
+    if "numpy.random" in sys.modules:
+        sys.modules["numpy.random"].seed()
+
+
+def run_script(words: "list[str]") -> NoReturn:
+    """Runs what follows the interpreter and its options on a command line. An error ends the process as usual."""
+    if hasattr(sys, "orig_argv"):
+        sys.orig_argv[sys.orig_argv.index(WARM_OPTION) - 1 :] = words
+    main = vars(sys.modules["__main__"])
+    main["__builtins__"] = builtins
+    if words[0] == "-m":
+        sys.argv[:] = ["-m", *words[2:]]
+        runpy._run_module_as_main(words[1])  # type: ignore[attr-defined]  # Python itself calls it for -m
+    elif words[0] == "-c":
+        sys.argv[:] = ["-c", *words[2:]]
+        exec(compile(words[1], "<string>", "exec", dont_inherit=True), main)  # noqa: S102  it is the job
+    else:
+        sys.argv[:] = words
+        path = os.path.join(os.getcwd(), words[0])
+        main.update(__file__=path, __cached__=None, __loader__=importlib.machinery.SourceFileLoader("__main__", path))
+        with open(path, "rb") as file:
+            code = compile(file.read(), path, "exec", dont_inherit=True)
+        exec(code, main)  # noqa: S102  as above
+    sys.exit(0)
