@@ -41,6 +41,9 @@ func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error)
 	runsBefore := p.runs
 	seen, err := p.runForkedOrFresh(ctx, task)
 	seen.Evidence.Runs = p.runs - runsBefore
+	if seen.Evidence.Runs == 0 {
+		seen.Evidence.FreshBecause = ""
+	}
 	return seen, err
 }
 

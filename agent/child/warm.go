@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,16 +17,11 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const (
-	// maxWarm bounds an agent's warm interpreters. Each holds up to a gigabyte of the host's memory.
-	maxWarm = 3
-	// maxReasonBytes is what is kept of the words of a warm interpreter that cannot start.
-	maxReasonBytes = 200
-)
+// maxWarm bounds an agent's warm interpreters. Each holds up to a gigabyte of the host's memory.
+const maxWarm = 3
 
 // warmRunner is a runner that has imported one job's packages. If the job has a sandbox, it lives in there, and nothing
 // else may enter that meanwhile: Linux does not let two mounts of an overlay share their changes.
@@ -168,20 +161,18 @@ func (r *run) forkCommand() *runner.Command {
 // awaitWarmHello returns a cannotForkError unless the warm interpreter gets ready, or the context ends.
 func (p *Prober) awaitWarmHello(ctx context.Context, t *tree) error {
 	event, err := p.awaitFirstEvent(ctx, t)
-	var why string
 	switch e := event.(type) {
 	case *runner.Hello:
 		t.hello = e
 		return nil
 	case *runner.Fault:
-		why = e.Message
-	default:
-		why = "its packages cannot be imported by themselves"
-		if errors.Is(err, io.EOF) {
-			why += ": " + t.exitReason()
-		}
+		return cannotForkError(e.Message)
 	}
-	return cmp.Or(context.Cause(ctx), error(cannotForkError(prose.Cut(why, maxReasonBytes))))
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	p.cfg.Log.Warn("a warm interpreter did not start", "error", err, "output", t.stderr.lastLine())
+	return cannotForkError("its packages cannot be imported by themselves, as the agent's log shows")
 }
 
 func (w *warmRunner) noteImports(journal jobwatch.Journal, box *sandboxedRun, ignored []string) (err error) {
