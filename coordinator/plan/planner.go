@@ -91,6 +91,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	for m := range p.acting.all {
 		a.add(m.record, m.step, v.AppliedIndex)
 	}
+	p.putEndsFirst(a.Issue)
 	p.sortRechecks(a.Issue)
 	a.Issue = append(a.Issue, p.repeats.requests()...)
 	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })

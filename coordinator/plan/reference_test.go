@@ -49,8 +49,36 @@ func reference(v registry.View) (a Actions) {
 			a.Predict = append(a.Predict, *s.replay)
 		}
 	}
-	a.Issue, a.Settle, a.Fit = append(now.Issue, allRepeats(v)...), now.Settle, allFits(v)
+	a.Issue, a.Settle, a.Fit = append(withEndsFirst(v, now.Issue), allRepeats(v)...), now.Settle, allFits(v)
 	return a
+}
+
+// withEndsFirst compares each recording of a user's job with all others of its group.
+func withEndsFirst(v registry.View, requests []registry.IssueRequest) []registry.IssueRequest {
+	mayBeEnd := func(r registry.IssueRequest) bool {
+		rec := v.Records.Get(r.Key)
+		return r.Kind == proto.TaskRecord && rec.Cell.Workload.IsUsersOwn() && !rec.IsCheck() && rec.Recheck == nil
+	}
+	isEnd := func(r registry.IssueRequest, sign int) bool {
+		return mayBeEnd(r) && !slices.ContainsFunc(requests, func(other registry.IssueRequest) bool {
+			a, b := v.Records.Get(r.Key), v.Records.Get(other.Key)
+			longer, larger := sign*(b.Cell.SeqLen-a.Cell.SeqLen), sign*(b.Cell.Batch-a.Cell.Batch)
+			isBeyond := min(longer, larger) >= 0 && (longer+larger > 0 || other.Key.Compare(r.Key) < 0)
+			return isBeyond && mayBeEnd(other) && registry.AwaitedGroupOf(a) == registry.AwaitedGroupOf(b)
+		})
+	}
+	var smallest, largest, others []registry.IssueRequest
+	for _, r := range requests {
+		switch {
+		case isEnd(r, -1):
+			smallest = append(smallest, r)
+		case isEnd(r, 1):
+			largest = append(largest, r)
+		default:
+			others = append(others, r)
+		}
+	}
+	return slices.Concat(smallest, largest, others)
 }
 
 type wholeFamily struct {
