@@ -3,6 +3,7 @@ package leftover
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
@@ -11,7 +12,8 @@ import (
 )
 
 const (
-	// maxAcquittals is after how many trials files of one kind are taken for harmless results.
+	// maxAcquittals is after how many harmless trials a copy of a job is known not to be changed by its files. A sweep
+	// begins with its smallest and its largest size, so the two cover both.
 	maxAcquittals = 2
 	// maxCulprits bounds the names that are remembered of one command.
 	maxCulprits = 256
@@ -34,9 +36,21 @@ type job struct {
 	open *Trial
 	// resuming is an ended trial whose runs have each gone on from the one before, or nil.
 	resuming *Trial
-	// acquittals counts the harmless trials of each kind of file. They hold for one copy of the job.
-	acquittals map[string]int
+	// acquittals counts the harmless trials, and tried has the places of their files. Both hold for one copy of the job.
+	acquittals int
+	tried      map[place]bool
 	copy       proto.CopyID
+}
+
+// place is the folder and the extension of a file. It leaves out the name, which may be a hash or chosen at random.
+type place struct{ folder, extension string }
+
+func placeOf(name string) place { return place{kindOf(filepath.Dir(name)), kindOf(filepath.Ext(name))} }
+
+// needsTrial reports whether it is not yet known that a file changes nothing. The acquittals say nothing of a place
+// that their runs have not written to, as when a job saves a checkpoint only at some sizes.
+func (own *job) needsTrial(name string) bool {
+	return own.acquittals < maxAcquittals || !own.tried[placeOf(name)]
 }
 
 func (j *Judge) jobOf(task proto.Task) *job {
@@ -46,7 +60,7 @@ func (j *Judge) jobOf(task proto.Task) *job {
 		j.culprits = map[string][]string{}
 	}
 	if j.jobs[key] == nil {
-		j.jobs[key] = &job{acquittals: map[string]int{}}
+		j.jobs[key] = &job{tried: map[place]bool{}}
 	}
 	return j.jobs[key]
 }
@@ -56,7 +70,6 @@ func (j *Judge) jobOf(task proto.Task) *job {
 func (j *Judge) Begin(task proto.Task, copyID proto.CopyID, run Run) *Trial {
 	own := j.jobOf(task)
 	own.follow(copyID)
-	isUntried := func(name string) bool { return own.acquittals[kindOf(name)] < maxAcquittals }
 	culpritKinds := lists.Map(j.listCulprits(task), kindOf)
 	isCulprit := func(name string) bool { return slices.Contains(culpritKinds, kindOf(name)) }
 	switch {
@@ -67,7 +80,7 @@ func (j *Judge) Begin(task proto.Task, copyID proto.CopyID, run Run) *Trial {
 	case task.Kind != proto.TaskRecord || !run.HasPassed:
 	case slices.ContainsFunc(run.Left, isCulprit):
 		own.open = &Trial{Task: task, first: run, patience: 1}
-	case slices.ContainsFunc(run.Left, isUntried):
+	case slices.ContainsFunc(run.Left, own.needsTrial):
 		own.open = &Trial{Task: task, first: run, patience: maxLaterRuns}
 	}
 	return own.open
@@ -76,7 +89,7 @@ func (j *Judge) Begin(task proto.Task, copyID proto.CopyID, run Run) *Trial {
 // follow forgets what was found of another copy, which an edit may have changed.
 func (own *job) follow(copyID proto.CopyID) {
 	if own.copy != "" && own.copy != copyID {
-		*own = job{acquittals: map[string]int{}}
+		*own = job{tried: map[place]bool{}}
 	}
 	own.copy = copyID
 }
@@ -147,8 +160,9 @@ func listUnmended(task proto.Task, run Run) (names []string) {
 }
 
 func (own *job) acquit(trial *Trial) {
-	for _, kind := range lists.Distinct(trial.first.Left, kindOf) {
-		own.acquittals[kind]++
+	own.acquittals++
+	for _, name := range trial.first.Left {
+		own.tried[placeOf(name)] = true
 	}
 	goesOn := len(trial.listProgress()) > 0 || trial.isUsingUp()
 	if own.resuming == nil && goesOn {

@@ -82,6 +82,18 @@ func TestAJobThatItsOutputChangesIsFound(t *testing.T) {
 			return firstThen(first, passing(300+runs*7%40, reads(checkpoint)))(runs, 0)
 		},
 		"it loads all earlier results": func(runs, _ int) Run { return passing(1000+10*runs, rewrites(checkpoint)) },
+		"it saves at only one size": func() script {
+			isSaved := false
+			return func(_, length int) Run {
+				if isSaved {
+					return passing(300, reads(checkpoint))
+				}
+				if isSaved = length == 105; isSaved {
+					return first
+				}
+				return passing(1000, leaves("train.log"))
+			}
+		}(),
 		"it finishes in its fifth run": func(runs, length int) Run {
 			if runs < 5 {
 				return passing(1000+length, rewrites(checkpoint))
@@ -154,6 +166,15 @@ func TestHarmlessFilesCostFewRuns(t *testing.T) {
 		"a compiler":        {firstThen(cold, warm), 11},
 		"a folder for each run": {func(runs, length int) Run {
 			return passing(length, leaves(fmt.Sprint("logs/version_", runs)))
+		}, 12},
+		"a cache that is named by a hash": {func(runs, length int) Run {
+			if runs == 0 {
+				return passing(length, leaves("datasets/csv", "datasets/csv.lock"))
+			}
+			return passing(length, leaves(fmt.Sprintf("datasets/csv/cache-%c.arrow", 'a'+length%10)))
+		}, 12},
+		"a folder with a random name": {func(runs, length int) Run {
+			return passing(length, leaves(fmt.Sprintf("runs/%c-otter", 'a'+runs)))
 		}, 12},
 	} {
 		if blamed, runs := sweep(c.job); len(blamed) > 0 || runs != c.runs {
