@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
@@ -98,6 +99,7 @@ func (s *server) registerSweeps(h huma.API) {
 			if sweep.Standing() {
 				report.PolicyGPU = rollout.DescribePolicy(sweep).GPU
 			}
+			report.RunCount = plan.CountRunsMade(&s.tally, view, sweep)
 			report.Missing = s.states.Lacking(view, sweep.ID, s.missing.all(view))
 			adviser := quota.Adviser{View: view, Index: &s.subjects}
 			adviser.Remark(report.Cells)

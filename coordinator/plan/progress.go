@@ -33,12 +33,18 @@ func CountChecks(workload string, sizes, limit int) int {
 	return max(fewest, int(share*float64(ownRuns*max(limit, proto.DefaultChecks))/proto.DefaultChecks))
 }
 
-// CountRuns returns a sweep's progress: the runs of its cells, and the check runs that follow them.
+// CountRunsMade returns how many times agents have started the job for a sweep.
+func CountRunsMade(tally *registry.Tally, v registry.View, sweep *registry.Sweep) proto.RunCount {
+	made := tally.CountRuns(v, sweep)
+	addRepeatedChecks(&made, tally, v, sweep)
+	return made
+}
+
+// CountRuns returns a sweep's progress: the runs of its anchors, its cells, and the check runs that follow them.
 func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
-	checks := countChecks(tally, v, sweep)
-	repeated := countRepeatedChecks(tally, v, sweep)
-	others := proto.RunProgress{Done: checks.Done + repeated.Done, Left: checks.Left + repeated.Left}
-	runs := tally.RunsWith(v, sweep, now, others)
+	var repeated proto.RunCount
+	checksLeft := countChecksLeft(tally, v, sweep) + addRepeatedChecks(&repeated, tally, v, sweep)
+	runs := tally.RunsWith(v, sweep, now, proto.RunProgress{Done: repeated.Total(), Left: checksLeft})
 	summary := tally.Summary(v, sweep)
 	counts := summary.Counts
 	isWorthReading := counts.Running == 0 || len(sweep.Cells) <= mostReadWhileRunning
@@ -105,34 +111,38 @@ func dropBorrowers(members []*registry.Record) []*registry.Record {
 	return recorders
 }
 
-// countChecks returns the check runs that a sweep pays for.
-func countChecks(tally *registry.Tally, v registry.View, sweep *registry.Sweep) proto.RunProgress {
+// countChecksLeft returns how many of the check runs that a sweep pays for are still to come.
+func countChecksLeft(tally *registry.Tally, v registry.View, sweep *registry.Sweep) int {
 	planned := 0
 	for _, g := range tally.CheckedGroups(v, sweep) {
 		planned += min(CountChecks(g.Workload, g.Sizes, sweep.Search.Checks), g.Limit, g.Unswept)
 	}
 	checks, _ := v.CheckProgress(sweep)
-	return proto.RunProgress{Done: checks.Runs, Left: max(checks.Left, planned-checks.Runs)}
+	return max(checks.Left, planned-checks.Runs)
 }
 
-// countRepeatedChecks returns the check runs that a sweep makes again. They stay with the sweeps that first made them.
-func countRepeatedChecks(tally *registry.Tally, v registry.View, sweep *registry.Sweep) (runs proto.RunProgress) {
+// addRepeatedChecks counts the check runs that a sweep has made again, and returns how many are still to come. They
+// stay with the sweeps that first made them.
+func addRepeatedChecks(made *proto.RunCount, tally *registry.Tally, v registry.View, sweep *registry.Sweep) (left int) {
 	if !sweep.Remeasured {
-		return runs
+		return 0
 	}
 	for _, r := range v.Records.All() {
 		isRecent := r.Settled == nil || r.Settled.Index > sweep.Index
-		isOthersCheck := r.IsCheck() && isRecent && !slices.Contains(sweep.Checks, r.Key.Cell)
-		if !isOthersCheck || !tally.HasGroupOf(v, sweep, r) {
+		if !r.IsCheck() || !isRecent || slices.Contains(sweep.Checks, r.Key.Cell) {
 			continue
 		}
+		sponsor := v.Sweeps[r.Check.Sweep]
+		isOfLaterSweep := sponsor != nil && sponsor.Index > sweep.Index
+		if isOfLaterSweep || !tally.HasGroupOf(v, sweep, r) {
+			continue
+		}
+		v.AddCheckRuns(made, r)
 		if r.Settled == nil {
-			runs.Left++
-		} else {
-			runs.Done++
+			left++
 		}
 	}
-	return runs
+	return left
 }
 
 // EstimateRuns returns about how many runs a sweep takes that has just been submitted.

@@ -59,7 +59,26 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	report.Jumps = v.listJumps(records)
 	report.Checks, _ = v.CheckProgress(sweep)
 	v.addHabits(&report, sweep, records)
+	report.FreshBecause = v.explainFreshRuns(sweep)
 	return report, true
+}
+
+// explainFreshRuns returns the newest reason that a run of a sweep's cells or check runs has given for not forking.
+func (v View) explainFreshRuns(sweep *Sweep) string {
+	var newest Run
+	for _, id := range slices.Concat(sweep.Cells, sweep.Checks) {
+		r := v.RecordOf(sweep, id)
+		if r == nil { // retracted
+			continue
+		}
+		for i := range r.Runs {
+			run := &r.Runs[i]
+			if run.FreshBecause != "" && run.Index > newest.Index && !v.isAnchorRun(r, *run) {
+				newest = *run
+			}
+		}
+	}
+	return newest.FreshBecause
 }
 
 // coefficientsOf returns the newest formulas that these groups had before a raft index. A cell that was only predicted

@@ -26,7 +26,8 @@ func TestTimeLeftFollowsRuns(t *testing.T) {
 	var tally Tally
 	tally.Runs(view, sweep, sweep.Submitted)
 	first := *view.Records.Get(Key{Cell: "0"})
-	first.Runs, first.Settled = append(first.Runs, run(proto.TaskProbe)), &Settlement{State: proto.CellCertified}
+	first.Runs = append(first.Runs, run(proto.TaskProbe))
+	first.Settled = &Settlement{State: proto.CellCertified, Index: 3}
 	view.Records = view.Records.With(&first)
 	if p := tally.Runs(view, sweep, sweep.Submitted.Add(122*time.Second)); p.Done != 25 || p.Left != 13 || p.SecondsLeft < 60 || p.SecondsLeft > 80 {
 		t.Errorf("70 seconds were left: %+v", p)

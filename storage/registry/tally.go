@@ -18,6 +18,7 @@ type Tally struct {
 	records Records
 	sweeps  map[proto.MatrixID]*Sweep
 	counted map[proto.MatrixID]*sweepTally
+	anchors anchorIndex
 }
 
 type sweepTally struct {

@@ -78,8 +78,8 @@ func TestASweepCountsTheRunsThatWaitForAnAnchorWhileAnotherRuns(t *testing.T) {
 	id := r.SubmitToy(Matrix{Name: "new", Axes: "seq_len: [40, 50, 60, 70]", Search: onlyRecordings, More: anotherKind})
 	r.Step()
 	view := r.Replica.View()
-	if runs := plan.CountRuns(new(registry.Tally), view, view.Sweeps[id], r.Now); runs.Done+runs.Left != 4 {
-		t.Errorf("the sweep announces %+v while it waits, expected 4 runs", runs)
+	if runs := plan.CountRuns(new(registry.Tally), view, view.Sweeps[id], r.Now); runs.Done+runs.Left != 5 {
+		t.Errorf("the sweep announces %+v while it waits, expected the anchor and 4 runs", runs)
 	}
 }
 

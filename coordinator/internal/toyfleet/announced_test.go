@@ -49,3 +49,37 @@ func TestProgressCountsTheCheckRunsThatASweepRepeats(t *testing.T) {
 		t.Errorf("%d runs were made, and the progress is %+v", len(r.Toy.Runs), runs)
 	}
 }
+
+func TestEveryRunIsCountedInItsSweep(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	const reason = "its command is not plain Python"
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		if task.Kind == proto.TaskRecord && task.Cell.SeqLen == 80 {
+			result.Evidence.Runs = 3
+			result.Evidence.FreshBecause = reason
+		}
+	}
+	countMade := func(id proto.MatrixID) proto.RunCount {
+		view := r.Replica.View()
+		return plan.CountRunsMade(new(registry.Tally), view, view.Sweeps[id])
+	}
+	first := r.SubmitToy(Matrix{Name: "a", Axes: "seq_len: [40, 56, 64, 80]"})
+	r.Settle()
+	before := countMade(first)
+	if before.Cells+before.OtherSizes != len(r.Toy.Runs) || before.OtherSizes == 0 || before.Repeats != 2 {
+		t.Errorf("%d tasks and two repeats count as %+v", len(r.Toy.Runs), before)
+	}
+	if report, _ := r.Replica.View().Report(first); report.FreshBecause != reason {
+		t.Errorf("the runs were fresh because %q", report.FreshBecause)
+	}
+	second := r.SubmitToy(matrixOfLength(r.findNewLength(42)))
+	r.Settle()
+	want := proto.RunCount{Cells: 1, Anchors: 1, Repeats: 2}
+	if made := countMade(second); made != want || r.countProgress(second).Done != want.Total() {
+		t.Errorf("the next sweep counts %+v and %+v, want %+v", made, r.countProgress(second), want)
+	}
+	if after := countMade(first); after != before {
+		t.Errorf("the first sweep's runs have changed from %+v to %+v", before, after)
+	}
+}

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -33,18 +34,28 @@ func describeProgress(r proto.Report, explain bool) string {
 	isRunning := r.State == registry.SweepRunning
 	switch {
 	case isRunning && r.Runs.Left > 0:
-		runs := r.Runs.Done + r.Runs.Left
-		sentences = append(sentences, fmt.Sprintf("%d of about %s done.", r.Runs.Done, lists.Counted(runs, "run")))
+		sentences = append(sentences, describeRunsDone(r.Runs.Done, r.Runs.Left))
 	case isRunning && r.Backlog.Jobs() > 0 && !explain:
 		sentences = append(sentences, "It is waiting for the coordinator.")
 	case !isRunning && r.Checks.Left > 0:
-		runs := r.Checks.Runs + r.Checks.Left
-		sentences = append(sentences, fmt.Sprintf("%d of %s done.", r.Checks.Runs, lists.Counted(runs, "run")))
+		done := cmp.Or(r.RunCount.Total(), r.Checks.Runs) // a coordinator of 0.14.0 counts only the latter
+		sentences = append(sentences, describeRunsDone(done, r.Checks.Left))
 	}
 	if explain {
 		sentences = lists.AddNew(sentences, describeBacklog(r.Backlog))
 	}
 	return strings.Join(sentences, " ")
+}
+
+func describeRunsDone(done, left int) string {
+	return fmt.Sprintf("%d of about %s done.", done, lists.Counted(done+left, "run"))
+}
+
+// describeRunCount says what a sweep's runs were for.
+func describeRunCount(c proto.RunCount) string {
+	const form = "The sweep has taken %s: %d for its cells, %s, %d at other sizes, and %s."
+	return fmt.Sprintf(form, lists.Counted(c.Total(), "run"), c.Cells, lists.Counted(c.Anchors, "anchor"),
+		c.OtherSizes, lists.Counted(c.Repeats, "repeat"))
 }
 
 // describeOutlook is describeProgress with the time that is left, unless the sweep waits for something. It is empty

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -20,8 +21,9 @@ func TestOutlookNamesTheStep(t *testing.T) {
 		first + " It is waiting for the coordinator.": running(proto.RunProgress{Done: 8}, busy),
 		"Step 2 of 3: Fitting formulas to the results. About 40 s left.": {
 			State: "settled", Missing: fitting, Backlog: proto.Backlog{Fits: 1, FitSeconds: 40}},
-		"Step 3 of 3: Testing the formulas at other sizes. 1 of 3 runs done.": {
-			State: "settled", Checks: proto.CheckProgress{Runs: 1, Left: 2}, Backlog: proto.Backlog{FitSeconds: 40}},
+		"Step 3 of 3: Testing the formulas at other sizes. 14 of about 16 runs done.": {
+			State: "settled", Checks: proto.CheckProgress{Runs: 1, Left: 2}, Backlog: proto.Backlog{FitSeconds: 40},
+			RunCount: proto.RunCount{Cells: 9, Anchors: 1, OtherSizes: 1, Repeats: 3}},
 		"": {State: "settled", Checks: proto.CheckProgress{Runs: 3}},
 	} {
 		if got := describeOutlook(r, false); got != want {
@@ -38,6 +40,20 @@ func TestOutlookNamesTheStep(t *testing.T) {
 func TestElapsedTime(t *testing.T) {
 	for seconds, want := range map[time.Duration]string{5: "0:05", 3599: "59:59", 7265: "2:01:05"} {
 		if got := describeElapsed(seconds * time.Second); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestStatusSaysWhyRunsAreFreshAndWhatTheyWereFor(t *testing.T) {
+	r := proto.Report{
+		FreshBecause: "its command is not plain Python",
+		RunCount:     proto.RunCount{Cells: 9, Anchors: 1, OtherSizes: 4, Repeats: 2},
+	}
+	const fresh = "The job starts afresh for each run, which takes longer, because its command is not plain Python."
+	const count = "The sweep has taken 16 runs: 9 for its cells, 1 anchor, 4 at other sizes, and 2 repeats."
+	for explain, want := range map[bool][]string{false: {fresh}, true: {count, fresh}} {
+		if got := describeCells(r, explain); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -188,6 +188,12 @@ func describeCells(r proto.Report, explain bool) []string {
 		const form = "The formulas had %s at other sizes: %d needed more, and %d tested nothing."
 		lines = append(lines, fmt.Sprintf(form, lists.Counted(checks.Runs, "test run"), checks.Misses, checks.Unusable))
 	}
+	if explain && r.RunCount.Total() > 0 {
+		lines = append(lines, describeRunCount(r.RunCount))
+	}
+	if r.FreshBecause != "" {
+		lines = append(lines, "The job starts afresh for each run, which takes longer, because "+r.FreshBecause+".")
+	}
 	return lines
 }
 

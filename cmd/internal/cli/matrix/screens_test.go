@@ -182,7 +182,8 @@ func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
 	r.Missing = []proto.MissingFormula{{Reason: proto.MissingTooFewCells}, {Reason: proto.MissingFitting, Message: "being fitted"}}
 	var out bytes.Buffer
 	p := &progress{w: &out, began: time.Now()}
-	for _, want := range []string{"other sizes. 2 of 5 runs done.", "Updating the formulas with the test results."} {
+	steps := []string{"other sizes. 2 of about 5 runs done.", "Updating the formulas with the test results."}
+	for _, want := range steps {
 		p.printed = time.Time{}
 		if p.show(r); !strings.HasSuffix(out.String(), want+"\n") {
 			t.Errorf("no %q in %q", want, &out)
