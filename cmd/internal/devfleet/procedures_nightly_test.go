@@ -62,6 +62,18 @@ func (s *site) detour(relays *network, host, to, address string) {
 // later returns a function that runs a script.
 func (s *site) later(script string) func() { return func() { s.sh(script) } }
 
+// awaitEndOfStaleAnswers waits until a fleet that had no leader answers tools again. Meanwhile it must have given them
+// estimates, and refused the other answers only for their age.
+func (s *site) awaitEndOfStaleAnswers() {
+	s.t.Helper()
+	s.awaitStatus("leads; 3 of 3")
+	await(s.t, "the poller gets answers again", func() bool { return strings.HasSuffix(s.poller.String(), "\nok\n") })
+	_, failures := s.takePolls()
+	for _, failure := range failures {
+		s.expect(failure, "^not_for_production .* has not heard from a leader")
+	}
+}
+
 // TestFailureProcedures goes through the table of docs/operate.md. The rows on a NATS cluster are in
 // TestOwnServicesProcedures, and the one on a missing member is part of the recovery.
 func TestFailureProcedures(t *testing.T) {
@@ -98,7 +110,10 @@ func TestFailureProcedures(t *testing.T) {
 		s.unit("stop", "b")
 		s.loseData("c")
 		s.unit("start", "c")
-		return func() { s.unit("start", "b") }
+		return func() {
+			s.unit("start", "b")
+			s.awaitEndOfStaleAnswers()
+		}
 	})
 	s.failure("NATS does not answer.", func() func() {
 		s.sh("ssh root@host-a systemctl stop oomfleet-queue")
