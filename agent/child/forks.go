@@ -78,6 +78,7 @@ func (r *taskRuns) run(ctx context.Context, task proto.Task) (observed, error) {
 	hasFailed := hasForked && err == nil
 	if reason, isLasting := errors.AsType[cannotForkError](err); isLasting {
 		r.group.FreshBecause = string(reason)
+		r.prober.cfg.Log.Info("a job's runs are no longer forked", "task", task.ID, "why", reason)
 	} else if err != nil {
 		r.prober.cfg.Log.Info("a forked run does not count", "task", task.ID, "why", err)
 	}
