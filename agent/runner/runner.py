@@ -350,8 +350,8 @@ class Run:
             # What the allocator gave back before this reading was held at the same time as its peak.
             given_back = meters["peak_reserved_bytes"] - stats.get("reserved_bytes.all.current", 0)
             self._peak = max(self._peak, held + given_back)
-            if self.now == "start":
-                meters["context_bytes"] = held
+            if self.now == "start":  # a function that marks no phases is still there when it fails
+                meters.setdefault("context_bytes", held)
             meters["process_peak_bytes"] = self._peak
         return meters
 
