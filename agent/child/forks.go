@@ -122,11 +122,16 @@ func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) error 
 	}
 	difference := forking.FindDifference(fresh.Run, forked.describe(), sizeNoise)
 	if difference != "" { // the fresh run may have been the one that filled a cache, such as a compiler's
+		first := fresh.Run
 		again, err := r.runFresh(ctx, fresh.Task)
 		if err != nil {
 			return err
 		}
 		difference = forking.FindDifference(again.describe(), forked.describe(), sizeNoise)
+		byItself := forking.FindDifference(first, again.describe(), sizeNoise)
+		if difference != "" && byItself != "" {
+			return cannotForkError("it varies by itself: a second fresh run " + byItself)
+		}
 	}
 	if difference != "" || !forked.describe().IsAboutMemory() {
 		return cannotForkError(describeDifference(task.Cell, cmp.Or(difference, "failed")))

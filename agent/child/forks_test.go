@@ -28,6 +28,11 @@ print(library.how(), end="", file=sys.stderr)
 held = torch.hold(length)
 `
 
+const growsWithEachRun = `with open("runs.log", "a") as log:
+    log.write("x")
+    torch.hold(10 * log.tell())
+`
+
 // forkJob is a job whose torch and library are installed.
 type forkJob struct {
 	*Prober
@@ -183,6 +188,7 @@ func TestAJobSaysWhyItRunsFresh(t *testing.T) {
 		"a forked run at length 20 and batch 1 allocated":   forkScript + "if library.how() == 'forked': torch.hold(10)",
 		"a forked run at length 80 and batch 1 ended":       forkScript + "assert length < 80 or library.how() == 'fresh'",
 		"a forked run at length 40 and batch 1 failed":      forkScript + "assert length != 40 or library.how() == 'fresh'",
+		"it varies by itself: a second fresh run allocated": forkScript + growsWithEachRun,
 		"it sets SETTING only in some of its runs":          forkScript + "if length == 40: os.environ['SETTING'] = '1'",
 		"its module base64 has the name of one of Python's": "open('base64.py', 'a')\n" + forkScript,
 	} {
