@@ -8,6 +8,8 @@ Sizes are drawn at random between the swept ones and measured with dry runs, unl
 "length_batch_boundary_reserved", in MiB. A job that needs more at only some of its sizes asks for more of them with
 "fewest_sizes". The exit code is 1 if any cap is too low or missing.
 
+A second table has the runs and the busy seconds that each sweep cost its agents.
+
 A public script needs no file. Its entry has "repository", "folder" and "arguments"; see jobs.py.
 """
 
@@ -32,8 +34,9 @@ import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+from costs import BusyMeter, Cost, describe_cost, list_roles, print_costs
 from jobs import Command, prepare_commands
 
 MIB = 2**20
@@ -77,19 +80,30 @@ def measure_sizes(args: argparse.Namespace, job: str, script: Command, facts: di
     return rows
 
 
+class Fleet(NamedTuple):
+    program: str
+    server: str
+    # The id of its first process.
+    pid: int
+    logs: Path
+
+
 @contextlib.contextmanager
-def start_fleet(args: argparse.Namespace, program: str, job: str, script: Command) -> Iterator[tuple[str, int]]:
-    """Yields the address of a fleet that can run the job, and the id of its first process."""
-    command = [program, "dev", "--agent", "virtual", "--gpu", args.gpu, "--agents", "2", "--python", args.python,
-               f"--command={job}=python " + " ".join(script.arguments)]
+def start_fleet(args: argparse.Namespace, program: str, job: str, script: Command) -> Iterator[Fleet]:
+    """Yields a fleet that can run the job, once all its agents are online."""
+    command = [program, "dev", "--agent", "virtual", "--gpu", args.gpu, "--agents", str(args.agents),
+               "--python", args.python, f"--command={job}=python " + " ".join(script.arguments)]
     with tempfile.TemporaryDirectory() as work, open(f"{work}/log", "w") as log:
+        command += ["--data-dir", f"{work}/data"]
         fleet = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=script.folder)
         try:
             while not (found := re.search(r"http://127\.0\.0\.1:\d+", Path(log.name).read_text())):
                 if fleet.poll() is not None:
                     sys.exit(Path(log.name).read_text())
                 time.sleep(0.5)
-            yield found[0], fleet.pid
+            while len(fetch(found[0], "agents").get("agents") or []) < args.agents:
+                time.sleep(0.5)
+            yield Fleet(program, found[0], fleet.pid, Path(work, "data/logs"))
         finally:
             fleet.send_signal(signal.SIGINT)
             fleet.wait()
@@ -97,12 +111,10 @@ def start_fleet(args: argparse.Namespace, program: str, job: str, script: Comman
 
 def read_coordinator_usage(parent: int) -> tuple[float, int]:
     """Returns the processor seconds and the peak MiB of a fleet's coordinator."""
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            fields = (process / "stat").read_text().rsplit(")", 1)[1].split()
-            if int(fields[1]) == parent and "coordinator" in (process / "cmdline").read_text().split("\0"):
-                peak_kib = (process / "status").read_text().split("VmHWM:")[1].split()[0]
-                return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"), int(peak_kib) // 1024
+    for pid in list_roles(parent, "coordinator"):
+        fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+        peak_kib = Path(f"/proc/{pid}/status").read_text().split("VmHWM:")[1].split()[0]
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"), int(peak_kib) // 1024
     sys.exit("the fleet's coordinator has stopped")
 
 
@@ -118,20 +130,25 @@ def submit(program: str, server: str, job: str, axes: dict[str, list[int]]) -> s
     sys.exit(done.stderr)
 
 
-def follow(program: str, server: str, job: str, axes: dict[str, list[int]]) -> float:
-    """Sweeps a job, check runs included. Returns the seconds from its last cell to a formula for its largest size."""
-    sweep = submit(program, server, job, axes)
+def follow(fleet: Fleet, job: str, axes: dict[str, list[int]]) -> tuple[float, Cost]:
+    """Sweeps a job, check runs included.
+
+    Returns the seconds from its last cell to a formula for its largest size, and what it cost the agents.
+    """
+    meter = BusyMeter(fleet.pid)
+    sweep = submit(fleet.program, fleet.server, job, axes)
     largest = {name: max(values) for name, values in axes.items()}
     last_cell = first_formula = math.inf
-    command = [program, "matrix", "status", sweep, "--wait", "--server", server]
+    command = [fleet.program, "matrix", "status", sweep, "--wait", "--server", fleet.server]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as waiting:
-        while first_formula == math.inf and waiting.poll() is None:
+        while waiting.poll() is None:
             time.sleep(0.25)
-            if fetch(server, f"sweeps/{sweep}/progress")["state"] != "running":
+            meter.read()
+            if first_formula == math.inf and fetch(fleet.server, f"sweeps/{sweep}/progress")["state"] != "running":
                 last_cell = min(last_cell, time.monotonic())
-                if list_caps(server, workload=job, origin="simulated", **largest):
+                if list_caps(fleet.server, workload=job, origin="simulated", **largest):
                     first_formula = time.monotonic()
-    return first_formula - last_cell
+    return first_formula - last_cell, describe_cost(fetch(fleet.server, f"sweeps/{sweep}"), fleet.logs, meter.seconds)
 
 
 def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
@@ -177,12 +194,13 @@ def compare(server: str, job: str, size: list[int]) -> list[float]:
 
 def run_job(
     args: argparse.Namespace, build: str, job: str, script: Command, facts: dict[str, Any]
-) -> tuple[int, float]:
-    """Prints a job's row, and returns how many of its sizes got too little, and the coordinator's seconds."""
+) -> tuple[int, float, Cost]:
+    """Prints a job's row. Returns how many of its sizes got too little, the coordinator's seconds, and the cost."""
     program = args.fleetctl if build == "this" else args.beside
-    with start_fleet(args, program, job, script) as (server, pid):
-        wait = follow(program, server, job, facts["axes"])
-        seconds, peak = read_coordinator_usage(pid)
+    with start_fleet(args, program, job, script) as fleet:
+        server = fleet.server
+        wait, cost = follow(fleet, job, facts["axes"])
+        seconds, peak = read_coordinator_usage(fleet.pid)
         rows = [compare(server, job, size) for size in facts[MEASURED]]
         pieces = list_caps(server, workload=job, origin="simulated")
     checked = pieces[0].get("checked", {}) if pieces else {}
@@ -192,7 +210,7 @@ def run_job(
     print("", *cells, checked.get("runs", 0), checked.get("misses", 0), "", sep="|", flush=True)
     for length, batch, boundary, _ in low:
         print(f"{job}, {build} build: no cap covers the {boundary} MiB of length {length}, batch {batch}", file=sys.stderr)
-    return len(low), seconds
+    return len(low), seconds, cost
 
 
 def main() -> int:
@@ -204,25 +222,28 @@ def main() -> int:
     parser.add_argument("--folder", type=lambda text: Path(text).resolve(), default=Path(__file__).resolve().with_name("testdata"))
     parser.add_argument("--clones", type=Path, help="a folder of existing clones, to use in place of GitHub")
     parser.add_argument("--gpu", default="RTX 5090")
+    parser.add_argument("--agents", type=int, default=2, help="how many virtual agents share a sweep")
     parser.add_argument("--sizes", type=int, default=20, help="how many random sizes to measure")
     args = parser.parse_args()
     known = json.loads((args.folder / "sizes.json").read_text())
-    if args.sizes < 1 or set(args.jobs) - set(known):
-        parser.error(f"--sizes must be at least 1, and the jobs are {', '.join(known)}")
+    if min(args.sizes, args.agents) < 1 or set(args.jobs) - set(known):
+        parser.error(f"--sizes and --agents must be at least 1, and the jobs are {', '.join(known)}")
     chosen = {job: known[job] for job in args.jobs or known}
     too_low = 0
     seconds = {"this": 0.0, "other": 0.0}
+    costs: dict[str, dict[str, Cost]] = {job: {} for job in chosen}
     with tempfile.TemporaryDirectory(prefix="bench-formulas-") as work:
         scripts = prepare_commands(chosen, args.folder, Path(work), args.clones)
         print(HEADER, flush=True)
         for job, facts in chosen.items():
             facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, scripts[job], facts)
             for build in ["this", "other"] if args.beside else ["this"]:
-                low, spent = run_job(args, build, job, scripts[job], facts)
+                low, spent, costs[job][build] = run_job(args, build, job, scripts[job], facts)
                 too_low += low if build == "this" else 0
                 seconds[build] += spent
     if seconds["other"]:
         print(f"\nThe coordinator took {seconds['this'] / seconds['other']:.2f} of the other build's processor time.")
+    print_costs(costs)
     return int(too_low > 0)
 
 
