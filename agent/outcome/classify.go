@@ -96,7 +96,11 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 		return proto.OutcomeCrowded, fmt.Sprintf("the run passed, but other processes took or freed %s of the card's memory meanwhile", e.NeighbourMoved.InUnits())
 	}
 	if retries := e.Meters.NumAllocRetries; retries != nil && *retries > 0 {
-		return proto.OutcomePassRetried, fmt.Sprintf("ended with %s; the allocator retried %d times", output, *retries)
+		times := "once"
+		if *retries > 1 {
+			times = fmt.Sprintf("%d times", *retries)
+		}
+		return proto.OutcomePassRetried, fmt.Sprintf("ended with %s; the allocator retried %s", output, times)
 	}
 	return proto.OutcomePass, "ended with " + output
 }

@@ -95,6 +95,7 @@ var classifyCases = []struct {
 	// Runs that ended.
 	{"pass", probe("allocator", ended(true, 0)), proto.OutcomePass, "finite"},
 	{"pass after retries", probe("allocator", ended(true, 3)), proto.OutcomePassRetried, "3 times"},
+	{"pass after one retry", probe("allocator", ended(true, 1)), proto.OutcomePassRetried, "retried once"},
 	{"output not judged", probe("allocator", seen(func(e *proto.Evidence) { e.Phase = "done" })), proto.OutcomePass, "was not checked"},
 	{"not finite", probe("allocator", ended(false, 0)), proto.OutcomeWrongOutput, "not finite"},
 	{"neighbour beside an allocator's pass", probe("allocator", ended(true, 0), moved), proto.OutcomePass, ""},
