@@ -9,6 +9,10 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// howToPad leads to a matrix from which the fleet can tell that the job's real runs may not pad.
+const howToPad = `by an option or parameter with "pad" in its name, such as --pad_to_max_length True, so that its ` +
+	"answers get a margin for runs that do not pad"
+
 // FellShort is for a job with some cells, sorted by size, in which it has not reached the size. It names the largest.
 func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 	short := shortfalls[len(shortfalls)-1]
@@ -22,14 +26,18 @@ func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 			"give it enough inputs for full batches in the sweep, and submit its matrix again",
 			where, steps, short.Reached)
 	}
+	if short.IsOfOtherTokens {
+		return newf(warning.FellShort, "%s, %s were few, and also took tokens of a varying length of at most %d, such "+
+			"as labels, so a real run may need far more: for the sweep, have it pad those to their full length too, "+
+			"%s, and submit its matrix again", where, steps, short.Reached, howToPad)
+	}
 	howFar := "are not known to have reached that length"
 	if short.Reached > 0 {
 		howFar = fmt.Sprintf("came only to length %d", short.Reached)
 	}
 	return newf(warning.FellShort, "%s, %s %s, so a real run may need far more: for the sweep, have it pad every "+
-		"input to the full length, by an option or parameter with \"pad\" in its name, such as "+
-		"--pad_to_max_length True, so that its answers get a margin for runs that do not pad, and submit its matrix "+
-		"again; if it never takes longer inputs, sweep only the lengths that it reaches", where, steps, howFar)
+		"input to the full length, %s, and submit its matrix again; if it never takes longer inputs, sweep only the "+
+		"lengths that it reaches", where, steps, howFar, howToPad)
 }
 
 // LacksSteps is for a job whose recordings were made without a look at its steps.

@@ -110,6 +110,17 @@ func (k kind) measureTokens() (longest int) {
 	return longest
 }
 
+// measureOtherTokens returns the width of the widest batch of tokens that varies and stays below the length, or 0.
+func (k kind) measureOtherTokens() (widest int) {
+	for _, input := range k.Inputs {
+		isTokens := input.IsInteger && len(input.Shape) == 2
+		if isTokens && hasVaryingLength(input) && input.Shape[1] < k.length-leastPadding {
+			widest = max(widest, input.Shape[1])
+		}
+	}
+	return widest
+}
+
 // measureLongest returns how far a kind that falls short has come, or 0 if its inputs are not counted like the length.
 func (k kind) measureLongest() (longest int) {
 	for _, a := range k.axes {

@@ -7,7 +7,8 @@
 //   - Steps whose inputs differ have fallen short, unless their largest keeps one relation to the length.
 //   - Steps that are all alike have fallen short only if they followed the length in shorter cells, and no longer do.
 //
-// Steps with equal inputs of the full length may still work on only a part of them, which shows in their bytes.
+// Steps with equal inputs of the full length may still work on only a part of them, which shows in their bytes. And a
+// few training steps say too little about other tokens whose length varies, such as the labels of a translation.
 //
 // The package is pure. Start reading at FindShortfalls.
 package reach
@@ -34,6 +35,9 @@ type Shortfall struct {
 	IsOfBatch bool
 	// Reached is the length or batch size that it came to, or 0 if that is not known.
 	Reached int
+	// IsOfOtherTokens says that it has the length, but saw too few of some other tokens whose length varies, such as
+	// its labels. Reached is then the longest of those.
+	IsOfOtherTokens bool
 }
 
 // FindShortfalls returns one for each cell of a job in which no recording has reached the size, sorted by size.
@@ -71,6 +75,11 @@ func (j *job) judge(cell Cell, steps *proto.Steps) (_ Shortfall, isShort bool) {
 		staysBelow := mustFollow && j.takesLength && neverComesClose(kinds, k)
 		if !hasOwnLength && (staysBelow || k.fallsShort()) {
 			short.Reached = k.measureLongest()
+			return short, true
+		}
+		short.Reached = k.measureOtherTokens()
+		if k.Trains && k.Count < manySteps && short.Reached > 0 {
+			short.IsOfOtherTokens = true
 			return short, true
 		}
 		// An evaluation may well have less data than one batch.

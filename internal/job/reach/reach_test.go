@@ -35,6 +35,12 @@ func withInput(k proto.StepKind, shape []int, varying ...int) proto.StepKind {
 	return k
 }
 
+func withLabels(k proto.StepKind, width int, varying ...int) proto.StepKind {
+	k = withInput(k, []int{16, width}, varying...)
+	k.Inputs[len(k.Inputs)-1].IsInteger = true
+	return k
+}
+
 func writing(k proto.StepKind, written int) proto.StepKind {
 	k.Trains = false
 	k.Tokens = written
@@ -80,6 +86,10 @@ func TestJobsThatFallShort(t *testing.T) {
 		"labels that follow, and a text that does not": {one(func(n int) proto.StepKind {
 			return withInput(dynamic(3, min(n, 301)), []int{16, n / 4})
 		}), top},
+		"only the labels vary": {one(func(n int) proto.StepKind { return withLabels(padded(n), 70, 1) }), all},
+		"three batches of captions": {one(func(n int) proto.StepKind {
+			return withInput(dynamic(3, 31), []int{16, 3, n, n})
+		}), all},
 		"a loss over as many tokens as the length": {one(func(int) proto.StepKind {
 			k := dynamic(3, 32)
 			k.Inputs = append(k.Inputs, proto.StepInput{Name: "1.0", Shape: []int{16 * 32, 800}, Varying: []int{0}})
@@ -121,8 +131,10 @@ func TestJobsThatReachTheirLengths(t *testing.T) {
 		"windows":        one(func(n int) proto.StepKind { return tokens(false, (n+255)/256, min(n, 256), false) }),
 		"of a reply":     one(func(n int) proto.StepKind { return writing(dynamic(3, 25), n) }),
 		"shorter labels": one(func(n int) proto.StepKind { return withInput(dynamic(9, n), []int{16, 128}, 1) }),
+		"padded labels":  one(func(n int) proto.StepKind { return withLabels(padded(n), 70) }),
+		"many labels":    one(func(n int) proto.StepKind { return withLabels(dynamic(12, n), 70, 1) }),
 		"captions of pictures": one(func(n int) proto.StepKind {
-			return withInput(dynamic(3, 31), []int{16, 3, n, n})
+			return withInput(dynamic(12, 31), []int{16, 3, n, n})
 		}),
 		"a model as wide as the length": one(func(n int) proto.StepKind {
 			k := padded(64)
