@@ -94,6 +94,15 @@ func TestAJobWhoseMemoryRisesSaysSo(t *testing.T) {
 	wantWarning(r, 40, warning.RisesWithSteps, "holds only for", true)
 }
 
+func TestATrainingJobThatWritesSamplesSaysSo(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	steps := proto.Steps{Kinds: []proto.StepKind{{Trains: true, Count: 5}, {Module: "Net", Count: 1, Tokens: 20}}}
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Steps = &steps }
+	r.SweepToy(plainMatrix)
+	wantWarning(r, 40, warning.WritesSamples, "not for more tokens", true)
+}
+
 // virtualDriver marks a GPU that really runs its jobs, and does not replay recordings.
 const virtualDriver = "0.0.0-virtual"
 

@@ -29,6 +29,7 @@ const (
 	SameAtAllSizes   Code = "same_at_all_sizes"
 	FellShort        Code = "fell_short"
 	RisesWithSteps   Code = "rises_with_steps"
+	WritesSamples    Code = "writes_samples"
 	VariesWidely     Code = "varies_widely"
 	Noisy            Code = "noisy"
 	UnusedSize       Code = "unused_size"
@@ -90,6 +91,7 @@ func Definitions() []Definition {
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
 		{Noisy, note, "the job's memory differs from run to run, and the answer has a margin for that"},
 		{RisesWithSteps, note, "the job's memory rises with each step, so the answer holds only for the swept command"},
+		{WritesSamples, note, "the job also generates, so the answer holds for more training but no more tokens"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
 		{OverCard, note, "the amount is more than the card has"},
 		{Simulated, note, "the results come from a simulated or virtual GPU"},

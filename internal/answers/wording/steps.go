@@ -58,3 +58,9 @@ func RisesWithSteps(job proto.Workload) warning.Warning {
 	return newf(warning.RisesWithSteps, "the job's memory rises with each step or token, so this holds only for %s, "+
 		"and not for more of them", swept)
 }
+
+// WritesSamples is for a job whose memory rises with the tokens that it generates, but not with its training.
+func WritesSamples() warning.Warning {
+	return newf(warning.WritesSamples, "the job generates tokens besides its training, so this holds for more "+
+		"training steps than were swept, but not for more tokens")
+}

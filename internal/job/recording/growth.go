@@ -31,18 +31,18 @@ const (
 func (h *history) findGrowth() *Growth {
 	var found *Growth
 	for _, l := range h.loops {
-		if l.steps() < minGrowingSteps || l.mayBeLayers {
-			continue
-		}
-		if rate := h.growthRate(l); rate > 0 && (found == nil || l.steps() > found.loop.steps()) {
+		if rate := h.findGrowthRate(l); rate > 0 && (found == nil || l.steps() > found.loop.steps()) {
 			found = &Growth{BytesPerStep: rate, Steps: len(h.extendCuts(l)) - 1, loop: l}
 		}
 	}
 	return found
 }
 
-// growthRate returns the bytes that a step adds.
-func (h *history) growthRate(l loop) proto.Bytes {
+// findGrowthRate returns the bytes that a step adds, or 0 if the loop cannot show that.
+func (h *history) findGrowthRate(l loop) proto.Bytes {
+	if l.steps() < minGrowingSteps || l.mayBeLayers {
+		return 0
+	}
 	// Blocks that outlive the loop show a leak however much the steps vary. Small results that
 	// the job collects, and frees before it goes on, are none.
 	rate := h.keepingRate(l, l.last())

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/reach"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -50,6 +51,7 @@ func DescribeSteps(rec *trace.Recording, calls []Call) *proto.Steps {
 	}
 	described := &proto.Steps{}
 	varies := map[*loop]bool{}
+	var replies []*loop
 	for _, kind := range sortIntoKinds(steps) {
 		summary := kind.describe()
 		if len(summary.Inputs) == 0 && kind.steps[0].loop != nil {
@@ -60,11 +62,23 @@ func DescribeSteps(rec *trace.Recording, calls []Call) *proto.Steps {
 		for _, s := range kind.steps {
 			varies[s.loop] = varies[s.loop] || isUneven
 		}
-		described.Rises = described.Rises || summary.Tokens >= fewestTokens
+		if reach.Generates(summary) {
+			replies = lists.AddNew(replies, kind.replies...)
+		}
 		described.Kinds = append(described.Kinds, summary)
 	}
-	described.Rises = described.Rises || h.rises(steps, varies)
+	generates := slices.ContainsFunc(described.Kinds, reach.Generates)
 	described.Kinds = keepLargest(described.Kinds)
+	if generates && !reach.WritesSamples(described) {
+		described.Rises = true
+		return described
+	}
+	for _, s := range steps {
+		if s.trains {
+			replies = slices.DeleteFunc(replies, func(l *loop) bool { return l == s.loop })
+		}
+	}
+	described.Rises = h.rises(steps, varies, replies)
 	return described
 }
 
@@ -142,16 +156,22 @@ const (
 )
 
 // rises reports whether one of the job's loops would take more memory with more steps. The peaks say nothing of that in
-// the loops that vary, of which nil stands for all that are a guess.
-func (h *history) rises(steps []step, varies map[*loop]bool) bool {
+// the loops that vary, of which nil stands for all that are a guess. It leaves out the loops that write samples.
+func (h *history) rises(steps []step, varies map[*loop]bool, samples []*loop) bool {
 	for i := range h.loops {
 		l := &h.loops[i]
+		if slices.Contains(samples, l) {
+			continue
+		}
+		if h.findGrowthRate(*l) > 0 {
+			return true
+		}
 		isUneven := varies[l] || (l.guessed && varies[nil])
 		if !isUneven && !endsWithLayers(steps, l) && h.risesAtEnd(*l) {
 			return true
 		}
 	}
-	return h.findGrowth() != nil
+	return false
 }
 
 // endsWithLayers reports whether the last two steps of a loop begin with different modules. The script then loops over

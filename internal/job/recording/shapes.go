@@ -4,15 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const (
-	// fewestTokens in a row show that a job generates. Two inputs may differ by one by chance.
-	fewestTokens = 3
-	// tokensBeforeWindow must have been added one by one before equal inputs count as a window that slides.
-	tokensBeforeWindow = 8
-)
+// tokensBeforeWindow must have been added one by one before equal inputs count as a window that slides.
+const tokensBeforeWindow = 8
 
 // kind is the steps that begin with one class of module, and that all train or all do not. Where they are called from
 // does not matter: a check before the training is of one kind with the evaluation after it.
@@ -22,6 +19,8 @@ type kind struct {
 	follows []bool
 	// modules numbers those that its steps call, in the order of their first calls.
 	modules map[uint64]int
+	// replies are the loops in which describe has found it to add tokens.
+	replies []*loop
 }
 
 func sortIntoKinds(steps []step) (kinds []*kind) {
@@ -99,6 +98,7 @@ func (k *kind) describe() proto.StepKind {
 		summary.Bytes = max(summary.Bytes, proto.Bytes(s.bytes))
 		if !s.trains && k.follows[i] && addsToken(before, inputs, tokens, s.generates) {
 			tokens++
+			k.replies = lists.AddNew(k.replies, s.loop)
 			summary.Tokens = max(summary.Tokens, tokens)
 			summary.WithPrompt = max(summary.WithPrompt, measurePrompt(firsts[len(firsts)-1])+tokens)
 		} else {

@@ -12,14 +12,15 @@ import (
 // stepTraits say what a cell's recordings have shown of the job's steps.
 type stepTraits struct {
 	// hasSteps says that one of them has found some, and lacksSteps that one was made without looking for them.
-	hasSteps, lacksSteps bool
-	rises, isUneven      bool
+	hasSteps, lacksSteps           bool
+	rises, writesSamples, isUneven bool
 }
 
 func (f *Fact) readStepTraits() (t stepTraits) {
 	for _, steps := range f.listSteps() {
 		t.hasSteps = t.hasSteps || len(steps.Kinds) > 0
 		t.rises = t.rises || steps.Rises
+		t.writesSamples = t.writesSamples || reach.WritesSamples(steps)
 		t.isUneven = t.isUneven || steps.AreUneven()
 	}
 	t.lacksSteps = f.record.FindRecordingWithoutSteps() != nil
@@ -43,6 +44,11 @@ func (k *Knowledge) LacksSteps() bool {
 // RisesWithSteps reports whether a recording of the job would have taken more memory with more steps.
 func (t *Table) RisesWithSteps() bool {
 	return t.Cells.Overview().Any(func(t *Traits) bool { return t.rises })
+}
+
+// WritesSamples reports whether the job generates tokens besides its training.
+func (t *Table) WritesSamples() bool {
+	return t.Cells.Overview().Any(func(t *Traits) bool { return t.writesSamples })
 }
 
 // MayHaveUnevenSteps reports whether the job's real runs may have steps of different sizes. All sweeps of its name

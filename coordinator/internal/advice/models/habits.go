@@ -40,8 +40,11 @@ func ListHabitWarnings(known *facts.Knowledge) warning.List {
 	if known.LacksSteps() {
 		warnings = warnings.With(wording.LacksSteps())
 	}
-	if known.RisesWithSteps() {
+	switch {
+	case known.RisesWithSteps():
 		warnings = warnings.With(wording.RisesWithSteps(known.Group.Workload))
+	case known.WritesSamples():
+		warnings = warnings.With(wording.WritesSamples())
 	}
 	return warnings.With(describeAllocatorHabits(known)...)
 }

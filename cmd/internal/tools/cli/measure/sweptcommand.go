@@ -14,8 +14,8 @@ import (
 )
 
 // checkCommand refuses a command that an answer is known not to hold for: the swept one with larger sizes than were
-// asked about, and any but the swept one if the job's memory rises with its steps. hasOneBatch says that the question
-// names a batch size, and not a number of tokens.
+// asked about, and any but the swept one if the job's memory rises with its steps. One that only writes samples
+// may train for longer. hasOneBatch says that the question names a batch size, and not a number of tokens.
 func checkCommand(r answer.Recommendation, command []string, hasOneBatch bool) error {
 	text, isCommand := r.Command()
 	if !isCommand {
@@ -26,7 +26,15 @@ func checkCommand(r answer.Recommendation, command []string, hasOneBatch bool) e
 	if err := checkSizes(r, swept, given, hasOneBatch); err != nil {
 		return err
 	}
-	if !r.WarningList().Has(warning.RisesWithSteps) {
+	why := "its memory rises with each step or token, so its cap holds only for the command that was swept"
+	switch warnings := r.WarningList(); {
+	case warnings.Has(warning.RisesWithSteps):
+	case warnings.Has(warning.WritesSamples):
+		why = "its memory rises with each token that it writes, so its cap holds only for the command that was " +
+			"swept, with any --max_steps or --epochs"
+		swept = swept.WithoutTrainingLength()
+		given = given.WithoutTrainingLength()
+	default:
 		return nil
 	}
 	change := "it does not run " + swept.Script
@@ -36,9 +44,8 @@ func checkCommand(r answer.Recommendation, command []string, hasOneBatch bool) e
 	if change == "" {
 		return nil
 	}
-	return exitcode.Usagef("the job was not started: its memory rises with each step or token, so its cap holds only "+
-		"for the command that was swept (%s), and this one differs: %s. Give the agents the command that you run, "+
-		"and sweep that", cli.OneLine(text), cli.OneLine(change))
+	return exitcode.Usagef("the job was not started: %s (%s), and this one differs: %s. Give the agents the command "+
+		"that you run, and sweep that", why, cli.OneLine(text), cli.OneLine(change))
 }
 
 // fillParams leaves the placeholders of the sizes and of the scratch folder as they are.

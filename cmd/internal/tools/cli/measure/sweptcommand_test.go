@@ -41,3 +41,26 @@ func TestRunRefusesACommandThatItsCapIsNotFor(t *testing.T) {
 		}
 	}
 }
+
+func TestAJobThatWritesSamplesMayTrainForLongerButNotWriteMore(t *testing.T) {
+	var r answer.Recommendation
+	r.Workload = "gpt"
+	r.Params = map[string]string{proto.ParamCommand: "python gpt.py '{seq_len}' --max_iters 5 --tokens 20"}
+	r.SeqLen = 256
+	r = r.WithWarnings(warning.List{wording.WritesSamples()})
+	for arguments, want := range map[string]string{
+		"--max_iters=5000 --tokens 20":              "",
+		"--tokens 20 --num_train_epochs 3":          "",
+		"trainer.max_steps=900 --tokens 20":         "",
+		"--max_iters 5000 --tokens 500":             "--tokens 500 in place of --tokens 20",
+		"--max_iters 5000":                          "it lacks --tokens 20",
+		"--max_iters 5 --tokens 20 --steps 500":     "it adds --steps 500",
+		"--tokens 20 --sample_max_steps 500":        "it adds --sample-max-steps 500",
+		"--tokens 20 --gradient_accumulation_steps": "it adds",
+	} {
+		err := checkCommand(r, strings.Fields("python gpt.py 256 "+arguments), true)
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", arguments, err, want)
+		}
+	}
+}
