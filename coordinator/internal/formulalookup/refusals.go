@@ -49,8 +49,8 @@ func (f *Found) RequireOne(target string) *answer.Refusal {
 	return &answer.Refusal{Code: code, Why: last.Message}
 }
 
-// Ambiguous returns the origins that have the formula of one job, although the request also matches a variant without
-// a formula. Each has the reason. A client could not tell from the formulas alone.
+// Ambiguous returns the origins that have the formula of one job, although the request also matches a variant or a
+// GPU model without a formula. Each has the reason. A client could not tell from the formulas alone.
 func (f *Found) Ambiguous() map[proto.Origin]string {
 	byOrigin := map[proto.Origin][]jobFormula{}
 	for _, job := range f.jobs {
@@ -67,13 +67,17 @@ func (f *Found) Ambiguous() map[proto.Origin]string {
 	return reasons
 }
 
-// refuseSiblings returns a refusal if there is only one job, and the request also matches another variant of it.
+// refuseSiblings returns a refusal if there is only one job, and the request also matches another variant of it, or
+// another of the fleet's GPU models.
 func (f *Found) refuseSiblings(jobs []jobFormula) *answer.Refusal {
-	if len(jobs) != 1 || f.filter.request.IsPinned() {
+	if len(jobs) != 1 {
 		return nil
 	}
 	like := jobs[0].like
-	err := f.fleet.RefuseSiblings(like.Origin, like.Group.Workload, f.filter.request.Params)
+	err := f.fleet.RefuseOtherModels(like.Origin, f.filter.request.GPU, like.Group.GPU)
+	if err == nil && !f.filter.request.IsPinned() {
+		err = f.fleet.RefuseSiblings(like.Origin, like.Group.Workload, f.filter.request.Params)
+	}
 	refusal, _ := errors.AsType[*answer.Refusal](err)
 	return refusal
 }

@@ -105,6 +105,9 @@ func HasOtherForm(typed, reported string) bool {
 	return len(reportedForms) > 0 && slices.ContainsFunc(listForms(typed), isLacking)
 }
 
+// StatesForm reports whether a name has a form factor.
+func StatesForm(name string) bool { return len(listForms(name)) > 0 }
+
 func listForms(name string) []string {
 	if card, isMachine := readMachine(name); isMachine {
 		name = card
@@ -119,7 +122,7 @@ func listForms(name string) []string {
 // NameWithForm returns the name of the card that was looked up by some text. That is the text itself if it states a
 // form factor, since one card stands for all of those.
 func (c Card) NameWithForm(text string) string {
-	if len(listForms(text)) == 0 {
+	if !StatesForm(text) {
 		return c.Name
 	}
 	if card, isMachine := readMachine(text); isMachine {

@@ -58,6 +58,17 @@ func (r Reader) ListOriginsOfModel(name string) (origins []proto.Origin) {
 	return origins
 }
 
+// ListModels returns the names that the fleet's GPUs of one origin report, sorted.
+func (r Reader) ListModels(origin proto.Origin) (models []string) {
+	for _, gpu := range r.View.Inventory.GPUs {
+		if gpu.Origin == origin {
+			models = lists.AddNew(models, gpu.Stack.GPU)
+		}
+	}
+	slices.Sort(models)
+	return models
+}
+
 func isAmong(gpu *registry.GPU, origin proto.Origin, model string, drivers []string) bool {
 	return gpu.Origin == origin && gpu.Stack.GPU == model && slices.Contains(drivers, gpu.Stack.Driver)
 }

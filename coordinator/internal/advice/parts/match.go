@@ -50,6 +50,9 @@ func (f *Fleet) Match(q answer.Question) (Match, error) {
 	if err := refuseSeveralModels(tables); err != nil {
 		return Match{}, err
 	}
+	if err := f.RefuseOtherModels(q.Origin, q.GPU, gpuOf(tables[0])); err != nil {
+		return Match{}, err
+	}
 	// An import may name no driver, and then says nothing about any that is asked for.
 	if withDriver := lists.Keep(tables, hasDriver); len(withDriver) > 0 {
 		tables = withDriver
