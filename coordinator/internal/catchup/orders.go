@@ -106,21 +106,15 @@ func (j *judge) listOrders(jobs []*job, isWanted map[*wish]bool, upTo state) []O
 	return b.orders
 }
 
-// addVouched orders the cells that others vouch for, if one of the job's wishes is behind on their GPU model. What that
-// one's runs show may end their trust, and the operator would have to ask a second time.
+// addVouched orders the cells that others vouch for. Their answers are trusted as predictions, but a matrix may list a
+// size just because a prediction would miss what happens there.
 func (b *orderBook) addVouched(wishes []*wish, isWanted map[*wish]bool) {
-	isBehindOn := map[string]bool{}
 	for _, w := range wishes {
-		for _, l := range w.lags {
-			isBehindOn[l.model] = isBehindOn[l.model] || isWanted[w]
+		if _, mayRun := isWanted[w]; !mayRun {
+			continue
 		}
-	}
-	for _, w := range wishes {
-		_, mayRun := isWanted[w]
 		for _, g := range w.vouched {
-			if mayRun && isBehindOn[g.stack.GPU] {
-				b.addMissing(w, g)
-			}
+			b.addMissing(w, g)
 		}
 	}
 }
