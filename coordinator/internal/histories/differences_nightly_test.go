@@ -26,7 +26,10 @@ type reply struct {
 	Cap          proto.Bytes `json:"allocator_cap_bytes"`
 	Reserve      proto.Bytes `json:"reserve_bytes"`
 	Coefficients []proto.Coefficients
+	Margins      []margin
 }
+
+type margin struct{ Why string }
 
 // amounts returns the cap and the reserve of a quota, or the amount of a formula for one size.
 func (r reply) amounts(q question) []proto.Bytes {
@@ -38,6 +41,11 @@ func (r reply) amounts(q question) []proto.Bytes {
 
 func (r reply) reasonCodes() []string {
 	return lists.Map(r.Reasons, func(reason proto.Reason) string { return string(reason.Code) })
+}
+
+// hasMarginForGuess reports whether a quota allows for something that its memory model guesses.
+func (r reply) hasMarginForGuess() bool {
+	return slices.ContainsFunc(r.Margins, func(m margin) bool { return strings.HasSuffix(m.Why, " are guessed") })
 }
 
 // fields returns the values in a reply by their paths, in which the items of a list share one name.
@@ -73,15 +81,18 @@ func listDifferences(q question, old, now reply) []string {
 	if strings.Contains(q.path, "revision=") {
 		route = "pin"
 	}
-	if !old.Trusted && !now.Trusted {
+	switch {
+	case !old.Trusted && !now.Trusted:
 		route = "untrusted " + route
+	case old.hasMarginForGuess() || now.hasMarginForGuess():
+		route = "guessed " + route
 	}
 	var found []string
 	switch {
 	case old.Code != now.Code:
 		found = []string{fmt.Sprintf("the refusal %q became %q", old.Code, now.Code)}
 	case old.Trusted && now.Trusted:
-		found = slices.Concat(compareAmounts(q, old, now), compareTexts(old, now))
+		found = slices.Concat(compareAmounts(q, old, now), compareReasons(old, now), compareTexts(old, now))
 	default:
 		found = slices.Concat(compareAmounts(q, old, now), compareReasons(old, now))
 	}
@@ -159,6 +170,16 @@ var sinceLastRelease = []intention{
 		"it only repeated another field",
 	},
 	{`: a field is gone: \.(checked|fit)\.`, "the reasons and the pieces say that"},
+	{`quota: a field is gone: \.extrapolated$`, "the reasons say that"},
+	{
+		`quota: (a field has changed: \.reasons\.|a reason is (gone|new): remark$)`,
+		"a remark counts the test runs in place of the field checked; other reasons go by their codes",
+	},
+	{`quota: a reason is gone: bands_unknown$`, "it is a doubt now, so a cap that is known to pass does not get it"},
+	{
+		`^guessed quota: (an amount (fell|rose)|a field has changed: (.*(_bytes|\.bytes)|\.margins\.\w+)$)`,
+		"the margin for a guess follows the size of the guess",
+	},
 }
 
 // explainDifference returns "" unless a kind of difference is intended.
