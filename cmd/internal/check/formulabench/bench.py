@@ -46,8 +46,8 @@ HEADER = """Medians above the boundary, in %. The formula's waste is split into 
 and the distance of the envelope. Seconds and MiB are the coordinator's processor time and peak memory.
 Wait is the seconds from the last cell to the first formula.
 
-|Job|Build|Too low|Quota|Formula|Model|Margins|Envelope|1.1 x reserved|Seconds|MiB|Wait|Check runs|Missed|
-|---|---|---|---|---|---|---|---|---|---|---|---|---|---|"""
+|Job|Build|Too low|Trusted|Quota|Formula|Model|Margins|Envelope|1.1 x reserved|Seconds|MiB|Wait|Check runs|Missed|
+|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|"""
 
 
 def dry_run(args: argparse.Namespace, script: Command, length: int, batch: int) -> dict[str, Any]:
@@ -192,6 +192,11 @@ def compare(server: str, job: str, size: list[int]) -> list[float]:
     return [100 * amount / need for amount in above]
 
 
+def is_trusted(server: str, job: str, size: list[int]) -> bool:
+    quota = fetch(server, "quota", allow_untrusted="true", workload=job, origin="simulated", seq_len=size[0], batch=size[1])
+    return bool(quota.get("trusted"))
+
+
 def run_job(
     args: argparse.Namespace, build: str, job: str, script: Command, facts: dict[str, Any]
 ) -> tuple[int, float, Cost]:
@@ -202,11 +207,13 @@ def run_job(
         wait, cost = follow(fleet, job, facts["axes"])
         seconds, peak = read_coordinator_usage(fleet.pid)
         rows = [compare(server, job, size) for size in facts[MEASURED]]
+        trusted = sum(is_trusted(server, job, size) for size in facts[MEASURED])
         pieces = list_caps(server, workload=job, origin="simulated")
     checked = pieces[0].get("checked", {}) if pieces else {}
     low = [size for size, row in zip(facts[MEASURED], rows) if min(row[:2]) < 0]
     medians = [f"{statistics.median(column):.1f}" for column in zip(*rows)]
-    cells = [job, build, f"{len(low)} of {len(rows)}", *medians, f"{seconds:.1f}", peak, f"{wait:.1f}"]
+    counts = [f"{count} of {len(rows)}" for count in (len(low), trusted)]
+    cells = [job, build, *counts, *medians, f"{seconds:.1f}", peak, f"{wait:.1f}"]
     print("", *cells, checked.get("runs", 0), checked.get("misses", 0), "", sep="|", flush=True)
     for length, batch, boundary, _ in low:
         print(f"{job}, {build} build: no cap covers the {boundary} MiB of length {length}, batch {batch}", file=sys.stderr)
