@@ -180,8 +180,11 @@ class SharedImports:
         """Runs before a file's code does."""
         self.executed.add(file)
         is_standard = file.startswith(STANDARD_LIBRARY) and "-packages/" not in file
-        if not is_standard and os.path.abspath(file) not in self.allowed_files and os.path.isfile(file):
-            self.start_over(f"runs {os.path.basename(file)}, which is not part of the job's installed packages")
+        is_allowed = is_standard or os.path.abspath(file) in self.allowed_files
+        # An empty file has no code. torch finds a folder named cuda in many a job, for instance.
+        if not is_allowed and os.path.isfile(file) and os.path.getsize(file) > 0:
+            name = os.path.join(*file.split(os.sep)[-2:])
+            self.start_over(f"runs {name}, which is not part of the job's installed packages")
         core: Any = getattr(sys.modules.get("torch"), "_C", None)
         if self.start_cuda is None and hasattr(core, "_cuda_init"):
             self.start_cuda = core._cuda_init
