@@ -100,44 +100,50 @@ func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed,
 		return seen, false, nil
 	}
 	for _, end := range ends {
-		if err := r.confirm(ctx, end); err != nil {
+		if end.IsConfirmed {
+			continue
+		}
+		forked, err := r.confirm(ctx, end)
+		if err != nil {
 			return seen, false, err
 		}
+		if end.IsRepeatedBy(task) {
+			seen, hasForked = forked, true
+		}
 	}
-	seen, err = r.runForked(ctx, task)
+	if !hasForked {
+		seen, err = r.runForked(ctx, task)
+	}
 	return seen, true, err
 }
 
-// confirm repeats a fresh run in a fork, unless that has been done.
-func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) error {
-	if fresh.IsConfirmed {
-		return nil
-	}
+// confirm repeats a fresh run in a fork, and returns that if the two are equal.
+func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) (observed, error) {
 	task := fresh.Task
 	// A library whose threads are gone in a fork waits for them for ever.
 	task.TimeoutSeconds = min(task.TimeoutSeconds, int((time.Minute + 3*fresh.Run.Took).Seconds()))
 	forked, err := r.runForked(ctx, task)
 	if err != nil {
-		return err
+		return forked, err
 	}
 	difference := forking.FindDifference(fresh.Run, forked.describe(), sizeNoise)
 	if difference != "" { // the fresh run may have been the one that filled a cache, such as a compiler's
 		first := fresh.Run
 		again, err := r.runFresh(ctx, fresh.Task)
 		if err != nil {
-			return err
+			return forked, err
 		}
 		difference = forking.FindDifference(again.describe(), forked.describe(), sizeNoise)
 		byItself := forking.FindDifference(first, again.describe(), sizeNoise)
 		if difference != "" && byItself != "" {
-			return cannotForkError("it varies by itself: a second fresh run " + byItself)
+			return forked, cannotForkError("it varies by itself: a second fresh run " + byItself)
 		}
 	}
 	if difference != "" || !forked.describe().IsAboutMemory() {
-		return cannotForkError(describeDifference(task.Cell, cmp.Or(difference, "failed")))
+		return forked, cannotForkError(describeDifference(task.Cell, cmp.Or(difference, "failed")))
 	}
 	fresh.IsConfirmed = true
-	return nil
+	return forked, nil
 }
 
 func describeDifference(cell proto.Cell, how string) string {
@@ -164,5 +170,5 @@ func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, er
 }
 
 func (o observed) describe() forking.Run {
-	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took}
+	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestForComparison(), Took: o.took}
 }

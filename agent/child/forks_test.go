@@ -136,6 +136,9 @@ func TestSizesBetweenTwoComparedRunsAreForked(t *testing.T) {
 			t.Errorf("a fork under a low cap: %+v", refused)
 		}
 		job.expect(100, "fresh")
+		if runs := job.expect(100, "forked").Evidence.Runs; runs != 1 {
+			t.Errorf("a repeated recording is its own comparison, but took %d runs", runs)
+		}
 		job.expect(90, "forked")
 
 		job.env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "max_split_size_mb:64"}

@@ -69,6 +69,12 @@ type Reference struct {
 	IsConfirmed bool
 }
 
+// IsRepeatedBy reports whether a task asks for the same recording again.
+func (r *Reference) IsRepeatedBy(task proto.Task) bool {
+	areRecordings := r.Task.Kind == proto.TaskRecord && task.Kind == proto.TaskRecord
+	return areRecordings && isSameSize(r.Task.Cell, task.Cell)
+}
+
 // Run is what can be compared of a run.
 type Run struct {
 	Evidence proto.Evidence
@@ -114,24 +120,23 @@ func (g *Group) AddFresh(task proto.Task, run Run, loads []Load) (freshBecause s
 
 func (g *Group) findReference(cell proto.Cell) *Reference {
 	for _, r := range g.references {
-		if isAtMost(r.Task.Cell, cell) && isAtMost(cell, r.Task.Cell) {
+		if isSameSize(r.Task.Cell, cell) {
 			return r
 		}
 	}
 	return nil
 }
 
+func isSameSize(a, b proto.Cell) bool { return a.SeqLen == b.SeqLen && a.Batch == b.Batch }
+
 func isAtMost(a, b proto.Cell) bool { return a.SeqLen <= b.SeqLen && a.Batch <= b.Batch }
 
 // FindEnds returns the references between which a task lies, or nil if it must run fresh. It may be forked once they
 // are confirmed.
 func (g *Group) FindEnds(task proto.Task) []*Reference {
-	own := g.findReference(task.Cell)
-	// Such a repeat shows whether the job is changed by its own files, and a fork would raise a second question.
-	isRepeat := task.Kind == proto.TaskRecord && own != nil && !own.IsConfirmed
 	below := lists.Keep(g.references, func(r *Reference) bool { return isAtMost(r.Task.Cell, task.Cell) })
 	above := lists.Keep(g.references, func(r *Reference) bool { return isAtMost(task.Cell, r.Task.Cell) })
-	if g.FreshBecause != "" || isRepeat || len(below) == 0 || len(above) == 0 {
+	if g.FreshBecause != "" || len(below) == 0 || len(above) == 0 {
 		return nil
 	}
 	return slices.Compact([]*Reference{chooseEnd(below, slices.MinFunc), chooseEnd(above, slices.MaxFunc)})

@@ -62,7 +62,6 @@ func TestOnlySizesBetweenTwoFreshRunsHaveEnds(t *testing.T) {
 	}{
 		{taskAt(proto.TaskRecord, 300, 20), "128x8 512x32 "},
 		{taskAt(proto.TaskProbe, 128, 8), "128x8 512x32 "},
-		{taskAt(proto.TaskRecord, 128, 8), ""},
 		{taskAt(proto.TaskRecord, 300, 4), ""},
 		{taskAt(proto.TaskRecord, 128, 33), ""},
 		{taskAt(proto.TaskRecord, 600, 32), ""},
