@@ -113,9 +113,9 @@ func compareAmounts(q question, old, now reply) (found []string) {
 
 func compareReasons(old, now reply) (found []string) {
 	switch {
-	case old.Trusted:
+	case old.Trusted && !now.Trusted:
 		found = append(found, "the trust is gone")
-	case now.Trusted:
+	case now.Trusted && !old.Trusted:
 		found = append(found, "the trust is new")
 	}
 	for _, code := range old.reasonCodes() {
