@@ -117,7 +117,7 @@ func (a *Agent) describeRun(
 	return leftover.Run{
 		Files:       seen.Files,
 		HasPassed:   verdict == proto.VerdictPass,
-		Allocations: seen.DigestForComparison(),
+		Allocations: seen.DigestAllocations(),
 		Events:      len(seen.Events),
 		Peak:        *cmp.Or(seen.Evidence.Meters.PeakAllocated, new(proto.Bytes)),
 	}, verdict

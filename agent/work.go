@@ -218,7 +218,7 @@ func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Descri
 	a.reportLeftOut(task.Cell.Workload, seen)
 	seen.Evidence.Copy = before.state.Copy
 	if task.Kind == proto.TaskRecord && len(seen.Events) > 0 {
-		seen.Evidence.Allocations = seen.DigestAllocations()
+		seen.Evidence.Allocations = seen.DigestToStore(task.Cell.Workload)
 	}
 	return seen, nil
 }

@@ -170,5 +170,5 @@ func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, er
 }
 
 func (o observed) describe() forking.Run {
-	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestForComparison(), Took: o.took}
+	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took}
 }

@@ -8,16 +8,22 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
-// DigestAllocations returns a digest of what a recording asked for and freed, in order, and of the segments that the
-// allocator took for it. Addresses and times are left out, since they differ between equal runs. The registry holds
-// it against those of all releases, so it must not change.
-func (o Observation) DigestAllocations() string { return digest(o.listRequests()) }
+// DigestToStore returns the digest of a recording's Evidence.Allocations. That of a built-in workload keeps the order
+// of all frees, since spot checks hold it against the recordings of earlier releases.
+func (o Observation) DigestToStore(w proto.Workload) string {
+	if w.IsUsersOwn() {
+		return o.DigestAllocations()
+	}
+	return digest(o.listRequests())
+}
 
-// DigestForComparison is also the same for runs that free their tensors in another order, with nothing else in
-// between. That leaves the allocator in the same state, and autocast empties its cache in the order of addresses.
-func (o Observation) DigestForComparison() string {
+// DigestAllocations returns a digest of what a run asked for and freed, in order, and of the segments that the
+// allocator took for it. It leaves out what differs between equal runs: addresses, times, and the order of frees with
+// nothing else in between. That leaves the allocator in the same state, and autocast frees by address.
+func (o Observation) DigestAllocations() string {
 	requests := o.listRequests()
 	start := 0
 	for end := range len(requests) + 1 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // recordingOf takes the sizes of allocations, and negative ones for frees.
@@ -20,6 +21,7 @@ func recordingOf(sizes ...int64) (o Observation) {
 }
 
 func TestOnlyTheOrderOfAdjacentFreesMakesNoDifference(t *testing.T) {
+	own, builtIn := proto.Workload{Name: "mine:train"}, proto.Workload{Name: "esmfold"}
 	first := recordingOf(1, 2, 3, -1, -2, 4, -3, -4)
 	for _, c := range []struct {
 		other  Observation
@@ -30,11 +32,11 @@ func TestOnlyTheOrderOfAdjacentFreesMakesNoDifference(t *testing.T) {
 		{recordingOf(1, 2, 3, -1, 4, -2, -3, -4), false},
 		{recordingOf(2, 1, 3, -1, -2, 4, -3, -4), false},
 	} {
-		if isSame := first.DigestForComparison() == c.other.DigestForComparison(); isSame != c.isSame {
+		if isSame := first.DigestToStore(own) == c.other.DigestToStore(own); isSame != c.isSame {
 			t.Errorf("%v: the same is %t", c.other.Events, isSame)
 		}
-		if first.DigestAllocations() == c.other.DigestAllocations() {
-			t.Errorf("%v: the stored digest must tell any two orders apart", c.other.Events)
+		if first.DigestToStore(builtIn) == c.other.DigestToStore(builtIn) {
+			t.Errorf("%v: a built-in workload's digest must tell any two orders apart", c.other.Events)
 		}
 	}
 }
