@@ -95,6 +95,11 @@ func (r *taskRuns) run(ctx context.Context, task proto.Task) (observed, error) {
 
 // tryFork forks a task if it lies between two fresh runs, and forks have equalled those.
 func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed, hasForked bool, err error) {
+	for _, recording := range r.group.BorrowEnds(task) {
+		if _, err := r.runFresh(ctx, recording); err != nil {
+			return seen, false, err
+		}
+	}
 	ends := r.group.FindEnds(task)
 	if ends == nil {
 		return seen, false, nil
@@ -142,6 +147,16 @@ func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) (obser
 	if difference != "" || !forked.describe().IsAboutMemory() {
 		return forked, cannotForkError(describeDifference(task.Cell, cmp.Or(difference, "failed")))
 	}
+	// Forks share what a package has chosen at its import, such as a new folder for each run's files.
+	if len(forked.Files.Left) > 0 {
+		second, err := r.runForked(ctx, task)
+		if err != nil {
+			return forked, err
+		}
+		if difference := forking.FindDifference(forked.describe(), second.describe(), sizeNoise); difference != "" {
+			return forked, cannotForkError(describeDifference(task.Cell, difference) + " after another had left files")
+		}
+	}
 	fresh.IsConfirmed = true
 	return forked, nil
 }
@@ -154,7 +169,7 @@ func (r *taskRuns) runFresh(ctx context.Context, task proto.Task) (observed, err
 	seen, err := r.prober.runOnce(ctx, task, nil)
 	r.seconds += seen.Evidence.Seconds
 	if err == nil {
-		seen.Evidence.FreshBecause = r.group.AddFresh(task, seen.describe(), seen.loads)
+		seen.Evidence.FreshBecause = r.group.AddFresh(task, seen.describe(), seen.loads, sizeNoise)
 	}
 	return seen, err
 }
@@ -163,6 +178,11 @@ func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, er
 	plan := r.start.Plan()
 	seen, err := r.prober.runOnce(ctx, task, plan)
 	r.seconds += seen.Evidence.Seconds
+	if errors.Is(err, errStaleFork) {
+		if r.group.StaleForks++; r.group.StaleForks > 1 { // once may be a user's edit
+			return seen, cannotForkError("its runs change a file or folder that a package reads when it is imported")
+		}
+	}
 	if name := plan.FindNewVariable(seen.loads, task.Cell.Env); err == nil && name != "" {
 		return seen, cannotForkError("it sets " + name + " only in some of its runs")
 	}

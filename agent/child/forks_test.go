@@ -39,6 +39,7 @@ type forkJob struct {
 	t            *testing.T
 	folder, site string
 	env          map[string]string
+	fence        proto.Fence
 }
 
 func newForkJob(t *testing.T, command string, files map[string]string, changes ...func(*Config)) forkJob {
@@ -80,6 +81,7 @@ func (job forkJob) run(length int, quota proto.Bytes) probe.Observation {
 	task := taskOf("job")
 	task.Cell.Workload.Params = map[string]string{proto.ParamCommand: job.cfg.Commands["job"].Words.String()}
 	task.Cell.SeqLen, task.Cell.Env, task.Quota = length, job.env, quota
+	task.Fence += job.fence
 	if quota == 0 {
 		task.Kind = proto.TaskRecord
 	}
@@ -143,6 +145,9 @@ func TestSizesBetweenTwoComparedRunsAreForked(t *testing.T) {
 
 		job.env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "max_split_size_mb:64"}
 		job.expect(40, "fresh")
+		if e := job.run(60, proto.GiB).Evidence; e.StderrTail != "forked" || e.Runs != 5 {
+			t.Errorf("a probe with other settings must first compare both ends with those: %+v", e)
+		}
 	})
 }
 
@@ -220,6 +225,8 @@ func TestImportsThatForksCannotShareAreLeftToThem(t *testing.T) {
 		"a variable":     {script: "os.environ['SETTING'] = sys.argv[1]\n", setting: "40"},
 		"CUDA":           {library: "import torch\ntorch.cuda.current_device()\n", setting: "None"},
 		"a thread":       {library: "import threading as t\nt.Thread(target=t.Event().wait, daemon=True).start()\n", setting: "None"},
+		"arguments":      {library: "import sys\nSETTING = ' '.join(sys.argv[1:])\n", setting: "40"},
+		"an open file":   {library: "LOG = open('library.log', 'a')\n", setting: "None"},
 		"the job's code": {library: "import own\n", setting: "None"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -259,6 +266,64 @@ func TestAForkSeesWhatHasChangedSinceItsInterpreterStarted(t *testing.T) {
 		writeFiles(t, job.site, map[string]string{"library-1.dist-info/RECORD": "library.py,sha256=other,1\n"})
 		job.expect(40, "fresh new new")
 	})
+}
+
+// newJobWithLibrary adds some lines to the script and to the library.
+func newJobWithLibrary(t *testing.T, script, library string) forkJob {
+	t.Helper()
+	job := newForkScript(t, forkScript+script)
+	writeFiles(t, job.site, map[string]string{"library.py": forkLibrary + library})
+	writeFiles(t, job.folder, map[string]string{"classes/cat": ""})
+	job.recordEnds()
+	return job
+}
+
+func TestForksThatWouldShareAFolderOfResultsRunFresh(t *testing.T) {
+	t.Parallel()
+	job := newJobWithLibrary(t, `cache = f"{library.RUN}-{length}.pt"
+if not os.path.exists(cache):
+    torch.hold(100)
+    open(cache, "w").close()
+`, "RUN = os.urandom(8).hex()")
+	if why := job.expect(40, "fresh").Evidence.FreshBecause; !strings.HasSuffix(why, "after another had left files") {
+		t.Error(why)
+	}
+}
+
+func TestAForkSeesAFolderThatAnImportHasListed(t *testing.T) {
+	t.Parallel()
+	const script = "print('', len(library.CLASSES), end='', file=sys.stderr)"
+	job := newJobWithLibrary(t, script, "CLASSES = os.listdir('classes')")
+	job.expect(40, "forked 1")
+	writeFiles(t, job.folder, map[string]string{"classes/dog": ""})
+	job.expect(40, "forked 2")
+}
+
+func TestAJobThatChangesWhatItsImportsReadRunsFresh(t *testing.T) {
+	t.Parallel()
+	job := newJobWithLibrary(t, "open(f'classes/{os.getpid()}', 'w').close()", "os.listdir('classes')")
+	job.expect(40, "fresh")
+	if why := job.expect(60, "fresh").Evidence.FreshBecause; !strings.HasPrefix(why, "its runs change a file") {
+		t.Error(why)
+	}
+}
+
+func TestMeasuringAgainShowsAChangeThatNoAgentSees(t *testing.T) {
+	t.Parallel()
+	job := newJobWithLibrary(t, "torch.hold(10 * library.CLASSES)",
+		"CLASSES = int(subprocess.check_output('ls classes | wc -l', shell=True))")
+	job.expect(40, "forked")
+	job.fence++
+	job.expect(20, "fresh")
+	job.expect(40, "forked")
+
+	writeFiles(t, job.folder, map[string]string{"classes/dog": ""})
+	job.fence++
+	job.expect(20, "fresh")
+	job.expect(80, "fresh")
+	if peak := *job.expect(40, "forked").Evidence.Meters.PeakAllocated; peak != 60*proto.MiB {
+		t.Errorf("the fork's tensors took %s", peak.InMiB())
+	}
 }
 
 func TestAForkStaysInItsSandbox(t *testing.T) {

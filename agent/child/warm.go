@@ -107,7 +107,7 @@ func (p *Prober) startWarm(ctx context.Context, r *run, plan *forking.Plan) (*wa
 	if err != nil {
 		return nil, err
 	}
-	w := &warmRunner{tree: t, plan: plan}
+	w := &warmRunner{tree: t, plan: plan, imported: jobwatch.Stamps{CountsEntries: true}}
 	workload := r.task.Cell.Workload.Name
 	p.warm[workload] = w
 	if err = p.awaitWarmHello(ctx, t); err == nil {

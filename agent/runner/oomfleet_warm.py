@@ -5,6 +5,7 @@ import builtins
 import collections.abc
 import contextlib
 import ctypes
+import fcntl
 import gc
 import importlib
 import importlib.machinery
@@ -12,6 +13,7 @@ import io
 import json
 import os
 import runpy
+import stat
 import sys
 import threading
 import types
@@ -44,6 +46,48 @@ def has_started_driver() -> bool:
     except OSError:
         return False
     return bool(driver.cuDeviceGetCount(ctypes.byref(ctypes.c_int())) == 0)
+
+
+def list_written_files() -> "set[str]":
+    """Returns the descriptors of the ordinary files that this process has open for writing."""
+    found = set()
+    for number in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(OSError):  # that of the listing itself is closed by now
+            is_writable = fcntl.fcntl(int(number), fcntl.F_GETFL) & (os.O_WRONLY | os.O_RDWR)
+            if is_writable and stat.S_ISREG(os.fstat(int(number)).st_mode):
+                found.add(number)
+    return found
+
+
+class WatchedArguments(list):
+    """Stands in for sys.argv while the arguments are not known. Only the program's name can be read unnoticed."""
+
+    def __init__(self, program: str, on_read: "collections.abc.Callable[[], None]") -> None:
+        super().__init__([program])
+        self.on_read = on_read
+
+    def __getitem__(self, index: Any) -> Any:
+        if index != 0:
+            self.on_read()
+        return super().__getitem__(index)
+
+    def __iter__(self) -> Any:
+        self.on_read()
+        return super().__iter__()
+
+    def __len__(self) -> int:
+        self.on_read()
+        return super().__len__()
+
+    def __contains__(self, word: object) -> bool:
+        self.on_read()
+        return super().__contains__(word)
+
+    def __bool__(self) -> bool:
+        return True
+
+    def copy(self) -> list:
+        return self[:]
 
 
 class QuickExit:
@@ -112,6 +156,7 @@ class SharedImports:
         self.is_virtual = is_virtual
         self.allowed_files = set(self.plan["files"])
         self.executed: set[str] = set()
+        self.written_files = list_written_files()
         self.position = 0
         self.is_importing = False
         self.start_cuda: Any = None
@@ -152,17 +197,23 @@ class SharedImports:
         sys.modules["__main__"] = types.ModuleType("__main__")
         script_folder = find_script_folder(target)
         sys.path[: len(script_folder)] = script_folder
-        sys.argv[:] = target[:1]
+        sys.argv = WatchedArguments(target[0], self.note_command_line)
         for name in list(sys.modules):
             own = importlib.machinery.PathFinder.find_spec(name, script_folder) if name.isidentifier() else None
             if own and own.has_location and name not in ("__main__", "sitecustomize"):
                 raise CannotFork(f"its module {name} has the name of one of Python's")
+
+    def note_command_line(self) -> None:
+        if self.is_importing:
+            self.start_over("reads the command line")
 
     def import_module(self, name: str) -> None:
         with contextlib.suppress(Exception, SystemExit):  # it failed in the job too, which went on
             importlib.import_module(name)
         if threading.active_count() > 1:
             self.start_over("starts a thread")
+        if list_written_files() - self.written_files:
+            self.start_over("keeps a file open for writing")
         if not self.is_virtual and has_started_driver():  # a virtual driver needs no start
             self.start_over("starts CUDA")
 

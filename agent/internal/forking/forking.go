@@ -42,12 +42,19 @@ func (s *Start) Plan() *Plan {
 	return s.plan
 }
 
+func (s *Start) forgetComparisons() {
+	s.plan, s.isPlanFixed = nil, false
+	for _, g := range s.groups {
+		g.references, g.hasBorrowed = nil, false
+	}
+}
+
 // GroupOf returns the group of a cell.
 func (s *Start) GroupOf(cell proto.Cell) *Group {
-	key := fmt.Sprint(cell.Workload.WithJobVersion(""), cell.Driver, cell.ChunkSize, cell.QuotaKind,
-		proto.EnvString(cell.Env))
+	family := fmt.Sprint(cell.Workload.WithJobVersion(""), cell.Driver, cell.ChunkSize, cell.QuotaKind)
+	key := family + proto.EnvString(cell.Env)
 	if s.groups[key] == nil {
-		s.groups[key] = &Group{start: s}
+		s.groups[key] = &Group{start: s, family: family}
 	}
 	return s.groups[key]
 }
@@ -57,8 +64,14 @@ type Group struct {
 	// FreshBecause says why none of them is forked any more, or is empty.
 	FreshBecause string
 
-	start      *Start
-	references []*Reference
+	// StaleForks counts the forks that did not count, since a file of their imports had changed meanwhile.
+	StaleForks int
+
+	start *Start
+	// family is the same for groups that differ only in their variables.
+	family      string
+	references  []*Reference
+	hasBorrowed bool
 }
 
 // Reference is a fresh run, against which a fork can be held.
@@ -93,7 +106,8 @@ func (r Run) IsAboutMemory() bool {
 }
 
 // AddFresh takes a fresh run, and returns why the next of its size will be fresh too, if there is a lasting reason.
-func (g *Group) AddFresh(task proto.Task, run Run, loads []Load) (freshBecause string) {
+// noise is as for FindDifference.
+func (g *Group) AddFresh(task proto.Task, run Run, loads []Load, noise proto.Bytes) (freshBecause string) {
 	isWhole := run.HasPassed() || (task.Kind == proto.TaskRecord && run.IsAboutMemory())
 	if g.FreshBecause != "" || !task.Watched() || !isWhole {
 		return g.FreshBecause
@@ -105,11 +119,19 @@ func (g *Group) AddFresh(task proto.Task, run Run, loads []Load) (freshBecause s
 	if g.FreshBecause = why; why != "" {
 		return why
 	}
+	known := g.findReference(task.Cell)
+	if known != nil && known.IsConfirmed && known.IsRepeatedBy(task) {
+		if FindDifference(known.Run, run, noise) == "" {
+			known.Task = task
+			return ""
+		}
+		g.start.forgetComparisons() // the job has changed in a way that no file shows
+		known = nil
+	}
 	// A job's first run may import more than the others, as when it fills a cache.
 	if !g.start.isPlanFixed && (g.start.plan == nil || run.HasPassed()) {
 		g.start.plan = plan
 	}
-	known := g.findReference(task.Cell)
 	if known == nil {
 		g.references = append(g.references, &Reference{Task: task, Run: run})
 	} else if !known.IsConfirmed {
@@ -136,10 +158,37 @@ func isAtMost(a, b proto.Cell) bool { return a.SeqLen <= b.SeqLen && a.Batch <= 
 func (g *Group) FindEnds(task proto.Task) []*Reference {
 	below := lists.Keep(g.references, func(r *Reference) bool { return isAtMost(r.Task.Cell, task.Cell) })
 	above := lists.Keep(g.references, func(r *Reference) bool { return isAtMost(task.Cell, r.Task.Cell) })
-	if g.FreshBecause != "" || len(below) == 0 || len(above) == 0 {
+	if g.FreshBecause != "" || g.measuresAgain(task) || len(below) == 0 || len(above) == 0 {
 		return nil
 	}
 	return slices.Compact([]*Reference{chooseEnd(below, slices.MinFunc), chooseEnd(above, slices.MaxFunc)})
+}
+
+// measuresAgain reports whether the fleet asks anew for the recording of a reference. Whoever asks for that suspects a
+// change, which a warm interpreter might hide.
+func (g *Group) measuresAgain(task proto.Task) bool {
+	own := g.findReference(task.Cell)
+	return own != nil && own.IsRepeatedBy(task) && (own.Task.ID != task.ID || own.Task.Fence != task.Fence)
+}
+
+// BorrowEnds returns the recordings that would give a probe ends, if other variables have them. The fleet records no
+// cell that differs from another only in its allocator settings. They are returned only once.
+func (g *Group) BorrowEnds(task proto.Task) (recordings []proto.Task) {
+	if g.hasBorrowed || g.FreshBecause != "" || task.Kind != proto.TaskProbe || g.FindEnds(task) != nil {
+		return nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(g.start.groups)) {
+		if other := g.start.groups[key]; other.family == g.family && len(recordings) == 0 {
+			recordings = lists.Map(other.FindEnds(task), func(end *Reference) proto.Task {
+				borrowed := end.Task
+				borrowed.Kind, borrowed.Quota, borrowed.Expect = proto.TaskRecord, 0, ""
+				borrowed.Cell.Env = task.Cell.Env
+				return borrowed
+			})
+		}
+	}
+	g.hasBorrowed = len(recordings) > 0
+	return recordings
 }
 
 // chooseEnd prefers a reference that is confirmed already, and else the one that vouches for the most sizes.

@@ -3,14 +3,20 @@ package jobwatch
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
-
-	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"slices"
+	"strings"
 )
 
 // Stamps tell whether the paths that a process has used are still as it found them. The zero value is empty.
 type Stamps struct {
+	// CountsEntries makes a new entry in a folder that the process has listed a change.
+	CountsEntries bool
+
 	found map[string]stamp
+	// listed are the folders whose entries count too.
+	listed map[string]bool
 	// changedMeanwhile is a path that changed while it was in use, or "".
 	changedMeanwhile string
 }
@@ -23,12 +29,17 @@ func (s *Stamps) Add(j Journal, more, ignored []string) error {
 		return err
 	}
 	noted := parseJournal(text)
-	paths := lists.Map(noted.looks, func(l look) string { return l.path })
-	for path := range noted.files {
-		paths = append(paths, path)
-	}
 	if s.found == nil {
 		s.found = map[string]stamp{}
+		s.listed = map[string]bool{}
+	}
+	paths := slices.Collect(maps.Keys(noted.files))
+	for _, l := range noted.looks {
+		paths = append(paths, l.path)
+		// The folders of a package get bytecode, and else change only with the package.
+		if s.CountsEntries && l.kind == listedFolder && !strings.Contains(l.path+"/", "-packages/") {
+			s.listed[l.path] = true
+		}
 	}
 	for _, path := range append(paths, more...) {
 		_, isKnown := s.found[path]
@@ -36,7 +47,7 @@ func (s *Stamps) Add(j Journal, more, ignored []string) error {
 		if isKnown || isOthers || noted.files[path].wrote {
 			continue
 		}
-		s.found[path] = stampWithoutEntries(path)
+		s.found[path] = s.stampOf(path)
 		if j.covers(s.found[path].changed) {
 			s.changedMeanwhile = path
 		}
@@ -47,17 +58,17 @@ func (s *Stamps) Add(j Journal, more, ignored []string) error {
 // FindChange returns a path that has changed, or "" if none has.
 func (s *Stamps) FindChange() string {
 	for path, found := range s.found {
-		if stampWithoutEntries(path) != found {
+		if s.stampOf(path) != found {
 			return path
 		}
 	}
 	return s.changedMeanwhile
 }
 
-// stampWithoutEntries is the same for a folder whatever comes and goes in it.
-func stampWithoutEntries(path string) stamp {
+// stampOf is the same for a folder whatever comes and goes in it, unless that is listed.
+func (s *Stamps) stampOf(path string) stamp {
 	at := stampOf(path)
-	if at.mode.IsDir() {
+	if at.mode.IsDir() && !s.listed[path] {
 		return stamp{inode: at.inode, mode: fs.ModeDir}
 	}
 	return at
