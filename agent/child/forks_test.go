@@ -154,7 +154,8 @@ func TestSizesBetweenTwoComparedRunsAreForked(t *testing.T) {
 func TestAForkRunsItsCommandAsPythonWould(t *testing.T) {
 	t.Parallel()
 	const report = forkScript + `import own
-facts = [__name__, sys.argv[0], sys.path[0], globals().get("__file__"), os.getcwd(), sys.flags.optimize, sorted(os.environ)]
+facts = [__name__, sys.argv[0], sys.path[0], globals().get("__file__"), os.getcwd(), sys.flags.optimize]
+facts.append(sorted(os.environ))
 print("", own.LENGTH, facts, sys.orig_argv[1:-1], end="", file=sys.stderr)
 `
 	files := map[string]string{"job.py": report, "own.py": "import sys\nLENGTH = sys.argv[1]"}
@@ -191,14 +192,16 @@ threading.Thread(target=lambda: (threading.main_thread().join(), plain.write(", 
 
 func TestAJobSaysWhyItRunsFresh(t *testing.T) {
 	t.Parallel()
-	for why, script := range map[string]string{
-		"it sets SETTING before it imports torch":           "import os\nos.environ['SETTING'] = '1'\n" + forkScript,
-		"a forked run at length 20 and batch 1 allocated":   forkScript + "if library.how() == 'forked': torch.hold(10)",
-		"a forked run at length 80 and batch 1 ended":       forkScript + "assert length < 80 or library.how() == 'fresh'",
-		"a forked run at length 40 and batch 1 failed":      forkScript + "assert length != 40 or library.how() == 'fresh'",
-		"it varies by itself: a second fresh run allocated": forkScript + growsWithEachRun,
-		"it sets SETTING only in some of its runs":          forkScript + "if length == 40: os.environ['SETTING'] = '1'",
-		"its module base64 has the name of one of Python's": "open('base64.py', 'a')\n" + forkScript,
+	for script, why := range map[string]string{
+		"import os\nos.environ['SETTING'] = '1'\n" + forkScript: "it sets SETTING before it imports torch",
+		"open('base64.py', 'a')\n" + forkScript:                 "its module base64 has the name of one of Python's",
+
+		forkScript + "if library.how() == 'forked': torch.hold(10)":    "a forked run at length 20 and batch 1 alloc",
+		forkScript + "assert length < 80 or library.how() == 'fresh'":  "a forked run at length 80 and batch 1 ended",
+		forkScript + "assert length != 40 or library.how() == 'fresh'": "a forked run at length 40 and batch 1 failed",
+
+		forkScript + "if length == 40: os.environ['SETTING'] = '1'": "it sets SETTING only in some of its runs",
+		forkScript + growsWithEachRun:                               "it varies by itself: a second fresh run allocated",
 	} {
 		t.Run(why, func(t *testing.T) {
 			t.Parallel()
@@ -220,11 +223,12 @@ func TestAJobSaysWhyItRunsFresh(t *testing.T) {
 // Each of these jobs gets torch from the warm interpreter, and imports the library itself.
 func TestImportsThatForksCannotShareAreLeftToThem(t *testing.T) {
 	t.Parallel()
+	const startsThread = "import threading as t\nt.Thread(target=t.Event().wait, daemon=True).start()\n"
 	const isTorchShared = "print('', sys.modules['first'].BY != os.getpid(), library.SETTING, end='', file=sys.stderr)"
 	for name, c := range map[string]struct{ script, library, setting string }{
 		"a variable":     {script: "os.environ['SETTING'] = sys.argv[1]\n", setting: "40"},
 		"CUDA":           {library: "import torch\ntorch.cuda.current_device()\n", setting: "None"},
-		"a thread":       {library: "import threading as t\nt.Thread(target=t.Event().wait, daemon=True).start()\n", setting: "None"},
+		"a thread":       {library: startsThread, setting: "None"},
 		"arguments":      {library: "import sys\nSETTING = ' '.join(sys.argv[1:])\n", setting: "40"},
 		"an open file":   {library: "LOG = open('library.log', 'a')\n", setting: "None"},
 		"the job's code": {library: "import own\n", setting: "None"},
@@ -246,7 +250,8 @@ func TestImportsThatForksCannotShareAreLeftToThem(t *testing.T) {
 func TestAForkSeesWhatHasChangedSinceItsInterpreterStarted(t *testing.T) {
 	t.Parallel()
 	inBothPlaces(t, func(t *testing.T, place func(*Config)) {
-		job := newForkScript(t, forkScript+"print('', library.NAME, open('data.csv').read(), end='', file=sys.stderr)", place)
+		const report = "print('', library.NAME, open('data.csv').read(), end='', file=sys.stderr)"
+		job := newForkScript(t, forkScript+report, place)
 		replace := func(folder, name, text string) {
 			writeFiles(t, folder, map[string]string{"new": text})
 			if err := os.Rename(filepath.Join(folder, "new"), filepath.Join(folder, name)); err != nil {
@@ -332,7 +337,8 @@ func TestAForkStaysInItsSandbox(t *testing.T) {
 for name in (f"{length}.pt", "last.pt", sys.argv[2] + "/out"):
     open(name, "w").write("rubbish")
 `
-	job := newForkJob(t, "python job.py {seq_len} {scratch}", map[string]string{"job.py": script, "last.pt": "real"}, inSandbox)
+	own := map[string]string{"job.py": script, "last.pt": "real"}
+	job := newForkJob(t, "python job.py {seq_len} {scratch}", own, inSandbox)
 	job.recordEnds()
 	if left := job.expect(40, "forked False []").Files.Left; len(left) != 1 || left[0] != "40.pt" {
 		t.Errorf("the fork has left %q", left)

@@ -95,7 +95,8 @@ func newSampler(meter Meter, guard int, timing Timing, otherGuards ...int) *samp
 }
 
 func (s *sampler) isOurs(pid int) bool {
-	return isBelow(pid, s.guard) || slices.ContainsFunc(s.otherGuards, func(guard int) bool { return isBelow(pid, guard) })
+	isAbove := func(guard int) bool { return isBelow(pid, guard) }
+	return isAbove(s.guard) || slices.ContainsFunc(s.otherGuards, isAbove)
 }
 
 // start begins to look at the run's process.

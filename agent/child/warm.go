@@ -128,7 +128,8 @@ func (r *run) describeWarmStart(runnerWords []string, plan *forking.Plan, journa
 	if r.command != nil {
 		python, _ := forking.ParsePython(r.command.Args) // the plan was made for it
 		env := slices.DeleteFunc(slices.Clone(r.command.Env), recorder.IsOfOrder)
-		start.Command = &runner.Command{Args: append([]string{python.Program}, python.Options...), Dir: r.command.Dir, Env: env}
+		interpreter := append([]string{python.Program}, python.Options...)
+		start.Command = &runner.Command{Args: interpreter, Dir: r.command.Dir, Env: env}
 		inside.Target = r.moveInside(plan.Target)
 	}
 	if r.sandbox != nil {

@@ -128,7 +128,10 @@ func (t *Tally) RunsWith(v View, sweep *Sweep, now time.Time, others proto.RunPr
 	defer t.mu.Unlock()
 	runs := t.ofLocked(v, sweep).runs
 	made, openAnchors := t.countRunsLocked(v, sweep)
-	p := proto.RunProgress{Done: made.Total() + others.Done, Left: (runs.leftPercent+99)/100 + openAnchors + others.Left}
+	p := proto.RunProgress{
+		Done: made.Total() + others.Done,
+		Left: (runs.leftPercent+99)/100 + openAnchors + others.Left,
+	}
 	if runs.made.Cells < 3 {
 		return p
 	}

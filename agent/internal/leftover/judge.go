@@ -36,7 +36,8 @@ type job struct {
 	open *Trial
 	// resuming is an ended trial whose runs have each gone on from the one before, or nil.
 	resuming *Trial
-	// acquittals counts the harmless trials, and tried has the places of their files. Both hold for one copy of the job.
+	// acquittals counts the harmless trials, and tried has the places of their files. Both hold for one copy of
+	// the job.
 	acquittals int
 	tried      map[place]bool
 	copy       proto.CopyID

@@ -37,18 +37,7 @@ type step struct {
 // DescribeSteps sums up the steps of a run by their kinds. They are those that Run.Analyze finds. Where the recording
 // is nil or incomplete, or shows none, each call is taken for a step.
 func DescribeSteps(rec *trace.Recording, calls []Call) *proto.Steps {
-	h := &history{}
-	if rec != nil && rec.HasStacks() {
-		h, _ = (&Run{events: rec.Events, gaps: gaps{Missing: rec.Missing}, stacks: rec}).findSteps()
-	}
-	isWhole := rec != nil && rec.Missing.Before == 0 && !rec.Missing.Start
-	steps := h.listSteps()
-	if !isWhole || !h.assignCalls(steps, calls) {
-		steps = lists.Map(calls, func(c Call) step { return step{calls: []Call{c}, trains: c.Gradients} })
-	}
-	if !slices.ContainsFunc(steps, func(s step) bool { return s.trains && len(s.calls) > 0 }) {
-		steps = append(steps, h.listPlainTraining()...)
-	}
+	h, steps := findStepsOrCalls(rec, calls)
 	described := &proto.Steps{}
 	varies := map[*loop]bool{}
 	var replies []*loop
@@ -80,6 +69,22 @@ func DescribeSteps(rec *trace.Recording, calls []Call) *proto.Steps {
 	}
 	described.Rises = h.rises(steps, varies, replies)
 	return described
+}
+
+func findStepsOrCalls(rec *trace.Recording, calls []Call) (*history, []step) {
+	h := &history{}
+	if rec != nil && rec.HasStacks() {
+		h, _ = (&Run{events: rec.Events, gaps: gaps{Missing: rec.Missing}, stacks: rec}).findSteps()
+	}
+	isWhole := rec != nil && rec.Missing.Before == 0 && !rec.Missing.Start
+	steps := h.listSteps()
+	if !isWhole || !h.assignCalls(steps, calls) {
+		steps = lists.Map(calls, func(c Call) step { return step{calls: []Call{c}, trains: c.Gradients} })
+	}
+	if !slices.ContainsFunc(steps, func(s step) bool { return s.trains && len(s.calls) > 0 }) {
+		steps = append(steps, h.listPlainTraining()...)
+	}
+	return h, steps
 }
 
 func hasVaryingAxis(input proto.StepInput) bool { return len(input.Varying) > 0 }

@@ -90,7 +90,7 @@ func (k *Kept) Begin(shared, arguments []string) (run Run, err error) {
 // End notes which of the user's files the job's changes hide. No process of the run may be left.
 func (k *Kept) End() { k.noteOriginals() }
 
-// ListNamedFolders returns the folders that the run's arguments add to those in which it may write, if it starts in dir.
+// ListNamedFolders returns the folders that the run's arguments make writable, if it starts in dir.
 func (r Run) ListNamedFolders(dir string) []string {
 	dir, _ = filepath.Abs(dir) // it fails only if the present folder is gone
 	folders := lists.Map(r.named, func(word string) string { return findNamedFolder(dir, word) })
