@@ -201,7 +201,7 @@ func TestAJobSaysWhyItRunsFresh(t *testing.T) {
 		forkScript + "assert length != 40 or library.how() == 'fresh'": "a forked run at length 40 and batch 1 failed",
 
 		forkScript + "if length == 40: os.environ['SETTING'] = '1'": "it sets SETTING only in some of its runs",
-		forkScript + growsWithEachRun:                               "it varies by itself: a second fresh run allocated",
+		forkScript + growsWithEachRun:                               "it varies by itself: a second fresh run",
 	} {
 		t.Run(why, func(t *testing.T) {
 			t.Parallel()
