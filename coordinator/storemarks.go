@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -24,7 +25,7 @@ type identity struct {
 	hasCells bool
 }
 
-func identityOf(v registry.View) identity { return identity{v.FleetID, v.Records.Len() > 0} }
+func identityOf(v registry.View) identity { return identity{v.StoreMark(), v.Records.Len() > 0} }
 
 // keepStoreMarked gives the fleet an id, keeps its mark in the trace store, and looks for those of others, until ctx
 // ends.
@@ -44,7 +45,7 @@ func (c *Coordinator) keepStoreMarked(ctx context.Context) error {
 			c.nameFleet(ctx, view)
 		}
 		if now := identityOf(view); now.isNews(marked) || time.Now().After(due) {
-			if err := c.markStore(ctx, store, now, marked); err != nil {
+			if err := c.markStore(ctx, store, view, marked); err != nil {
 				c.log.Debug("cannot mark the trace store, will retry", "error", err) // its health has its own alert
 				pause(ctx, c.cfg.AuditEvery, nil)
 				continue
@@ -73,7 +74,8 @@ func (c *Coordinator) nameFleet(ctx context.Context, view registry.View) {
 }
 
 // markStore leaves the fleet's mark. If a restore has replaced the fleet that was there before, its mark goes.
-func (c *Coordinator) markStore(ctx context.Context, store Garbage, now, before identity) error {
+func (c *Coordinator) markStore(ctx context.Context, store Garbage, view registry.View, before identity) error {
+	now := identityOf(view)
 	if now.id != "" && before.hasCells && before.id != now.id {
 		if err := store.Unmark(ctx, before.id); err != nil {
 			return err
@@ -83,11 +85,18 @@ func (c *Coordinator) markStore(ctx context.Context, store Garbage, now, before 
 	if err != nil {
 		return err
 	}
-	isMarked := slices.Contains(fleets, now.id)
-	c.noteOtherFleets(fleets, now.id)
-	if isMarked || now.id == "" || !now.hasCells {
+	if slices.Contains(fleets, now.id) || now.id == "" || !now.hasCells {
+		c.noteOtherFleets(fleets, now.id)
 		return nil
 	}
+	// A restored fleet takes over from the one that made its backup. If that one still runs, it writes its mark again,
+	// long before a restored fleet deletes anything.
+	for _, mark := range lists.Keep(fleets, view.IsEarlierMark) {
+		if err := store.Unmark(ctx, mark); err != nil {
+			return err
+		}
+	}
+	c.noteOtherFleets(slices.DeleteFunc(fleets, view.IsEarlierMark), now.id)
 	return store.Mark(ctx, now.id)
 }
 
@@ -111,7 +120,7 @@ func (c *Coordinator) claimStore(ctx context.Context, r CollectRequest) error {
 	if err != nil {
 		return err
 	}
-	own := c.registry.View().FleetID
+	own := c.registry.View().StoreMark()
 	gone := strings.FieldsFunc(r.ForgetFleet, func(r rune) bool { return r == ',' })
 	for _, id := range gone {
 		if id == own || !slices.Contains(fleets, id) {

@@ -23,6 +23,7 @@ type markingFleet struct {
 	*fleet
 	*Coordinator
 	store *trace.Store
+	stop  func()
 }
 
 func newMarkingFleet(t *testing.T, folder string, format int) markingFleet {
@@ -39,8 +40,11 @@ func newMarkingFleet(t *testing.T, folder string, format int) markingFleet {
 	ctx, cancel := context.WithCancel(t.Context())
 	var duty sync.WaitGroup
 	duty.Go(func() { m.keepStoreMarked(ctx) }) //nolint:errcheck // it returns none
-	t.Cleanup(duty.Wait)
-	t.Cleanup(cancel)
+	m.stop = func() {
+		cancel()
+		duty.Wait()
+	}
+	t.Cleanup(m.stop)
 	return m
 }
 
@@ -52,7 +56,7 @@ func (m markingFleet) announce(t *testing.T, format int) {
 	}
 }
 
-func (m markingFleet) id() string { return m.fleet.registry.View().FleetID }
+func (m markingFleet) id() string { return m.fleet.registry.View().StoreMark() }
 
 // expectMarks lets some time pass, and then looks at the store.
 func (m markingFleet) expectMarks(t *testing.T, after time.Duration, want ...string) {
@@ -123,7 +127,7 @@ func TestNoFleetDeletesAnothersTraces(t *testing.T) {
 	})
 }
 
-func TestARestoredFleetHasItsOldMarkAndNoOther(t *testing.T) {
+func TestARestoredFleetTakesOverTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := t.TempDir()
 		lost := newMarkingFleet(t, folder, registry.NewestCommandVersion()-1)
@@ -133,23 +137,47 @@ func TestARestoredFleetHasItsOldMarkAndNoOther(t *testing.T) {
 		lost.announce(t, registry.NewestCommandVersion())
 		<-time.After(time.Second)
 		lost.expectMarks(t, 0, lost.id())
+		lost.stop()
 
+		last := lost.id()
 		for _, backup := range []registry.View{lost.fleet.registry.View(), beforeUpgrade} {
 			emptied := newMarkingFleet(t, folder, registry.NewestCommandVersion())
-			emptied.expectMarks(t, time.Minute, lost.id())
-			if others := emptied.OtherFleets(); !slices.Equal(others, []string{lost.id()}) {
+			emptied.expectMarks(t, time.Minute, last)
+			if others := emptied.OtherFleets(); !slices.Equal(others, []string{last}) {
 				t.Errorf("before the restore, the other fleets are %q", others)
 			}
 			emptied.fleet.submit(emptied.Coordinator, "[256]")
-			emptied.expectMarks(t, time.Second, lost.id(), emptied.id())
+			emptied.expectMarks(t, time.Second, last, emptied.id())
 			if err := emptied.fleet.registry.Restore(backup); err != nil {
 				t.Fatal(err)
 			}
-			emptied.expectMarks(t, time.Second, lost.id())
-			if emptied.id() != lost.id() || len(emptied.OtherFleets()) > 0 {
-				t.Errorf("it is %s, beside %q, and was %s", emptied.id(), emptied.OtherFleets(), lost.id())
+			<-time.After(time.Second)
+			emptied.expectMarks(t, 0, emptied.id())
+			if id := emptied.fleet.registry.View().FleetID; id != lost.id() || len(emptied.OtherFleets()) > 0 {
+				t.Errorf("it is %s, beside %q, and was %s", id, emptied.OtherFleets(), lost.id())
 			}
+			emptied.stop()
+			last = emptied.id()
 		}
+	})
+}
+
+func TestAFleetAndItsRestoredCopyKeepEachOthersTraces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		folder := t.TempDir()
+		production := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		production.fleet.submit(production.Coordinator, "[128]")
+		<-time.After(time.Second)
+		staging := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		if err := staging.fleet.registry.Restore(production.fleet.registry.View()); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(2 * time.Minute)
+		for range 30 { // neither removes the other's mark again
+			staging.expectMarks(t, 5*time.Second, production.id(), staging.id())
+		}
+		staging.expectToShareWith(t, production)
+		production.expectToShareWith(t, staging)
 	})
 }
 

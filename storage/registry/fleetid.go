@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -34,4 +36,20 @@ func (v View) SuggestFleetID(random string) string {
 		seed = fmt.Sprintln(oldest.ID, oldest.Index, oldest.Submitted.UTC().Format(time.RFC3339Nano))
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(seed)))
+}
+
+// StoreMark returns the name under which the fleet marks its trace store, or "" if it has no id. Each restore changes
+// it, since the fleet that made the backup may still be running.
+func (v View) StoreMark() string {
+	if v.FleetID == "" || v.Restored == 0 {
+		return v.FleetID
+	}
+	return fmt.Sprintf("%s-%d", v.FleetID, v.Restored)
+}
+
+// IsEarlierMark reports whether a fleet with this one's id had a mark before the last restore.
+func (v View) IsEarlierMark(mark string) bool {
+	id, suffix, _ := strings.Cut(mark, "-")
+	restored, _ := strconv.ParseUint(suffix, 10, 64) // a fleet that was never restored has none
+	return id == v.FleetID && restored < v.Restored
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 )
 
-// fleetIDFile, in a coordinator's data folder, repeats the registry's id of the fleet. `config check` reads it there,
-// since it must work while no coordinator runs.
+// fleetIDFile, in a coordinator's data folder, has the id under which the fleet marks its trace store. `config check`
+// reads it there, since it must work while no coordinator runs.
 const fleetIDFile = "fleet-id"
 
 // ReadFleetID returns the id that a coordinator's fleet had when it last ran, or "" if that is not known.
@@ -21,7 +21,7 @@ func ReadFleetID(me config.Coordinator) string {
 
 // noteFleetID brings that file up to date.
 func (r *replica) noteFleetID() error {
-	id := r.View().FleetID
+	id := r.View().StoreMark()
 	me, err := r.fleet.Coordinator(r.ID())
 	if err != nil || id == "" || id == ReadFleetID(me) {
 		return err
