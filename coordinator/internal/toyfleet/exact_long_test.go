@@ -57,3 +57,17 @@ func TestAGuessedTensorGetsAnAllowanceUnlessItsSizeHasRun(t *testing.T) {
 		}
 	}
 }
+
+func TestRunsThatGoUpAndDownGetMoreTestsUntilTheModelExplainsThem(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Shape = oneMoreTensor(func(length, _ int) int {
+		if length%8 == 0 { // as the buffer of a reduction that works on vectors
+			return length
+		}
+		return 0
+	})
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 128, 384]", Search: "certify: none"})
+	r.WantTrusted("after the sweep", LengthsBetween(32, 384, 1))
+	r.wantTight(LengthsBetween(129, 383, 2))
+}

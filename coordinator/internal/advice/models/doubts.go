@@ -68,10 +68,11 @@ func (s *Set) describeAs(kind sizing.Kind, boundary proto.Bytes) sizing.Evidence
 	return sizing.Evidence{Boundary: boundary, Kind: kind, Fixed: s.growth().Fixed}
 }
 
-// FindWidestGuess returns the longest stretch of lengths without a recording in whose middle, at one batch size, the
-// guessed tensors cost more than an approximate model does. It is zero if there is none, or if the job is noisy.
+// FindWidestGuess returns the longest stretch of lengths without a recording in whose middle, at one batch size, a
+// guess costs more than an approximate model does. It is zero if there is none, if the job is noisy, or if it jumps,
+// since the search for its jumps needs the runs.
 func (s *Set) FindWidestGuess(batch int) (widest proto.Range) {
-	if s.traits().ExactModel || s.known.Noise() > 0 {
+	if s.traits().ExactModel || s.known.Noise() > 0 || s.jumps().Count() > 0 {
 		return widest
 	}
 	lengths := lists.Distinct(s.recorded(), func(f *facts.Fact) int { return f.SeqLen })
@@ -85,10 +86,15 @@ func (s *Set) FindWidestGuess(batch int) (widest proto.Range) {
 	return widest
 }
 
+// isWidelyGuessed reports whether a size gets much more than its prediction: for guessed tensors, or because it lies
+// between runs that the memory model does not explain.
 func (s *Set) isWidelyGuessed(size facts.Size) bool {
 	family := s.FindFamily(size)
 	if family == nil {
 		return false
+	}
+	if s.modelBends().InLength {
+		return true
 	}
 	doubt := family.GuessesAt(size.SeqLen, size.Batch).WideDoubt
 	if doubt == 0 {
