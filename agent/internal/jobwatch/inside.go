@@ -36,11 +36,11 @@ func ServeLeftovers(in io.Reader, out io.Writer) error {
 	asked.Run.Journal.isRealFolder = func(path string) bool {
 		return stampOf(asked.RealRoot + sandbox.OriginalPath(path)).mode.IsDir()
 	}
-	used, err := new(Reader).Manifest(asked.Run)
+	c, err := new(Reader).newCollector(asked.Run)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(out).Encode(used.Files)
+	return json.NewEncoder(out).Encode(c.readLooks())
 }
 
 // isStandIn reports whether a path only looks new, because it is a sandbox's copy of a folder.

@@ -80,6 +80,9 @@ type lookReader struct {
 // Shells and native code keep no journal, so all that is new in the job's folder or in one that its command names
 // counts too, unless Python has only written it.
 func (c *collector) readLooks() leftover.Files {
+	if len(c.Words) == 0 && len(c.noted.looks) == 0 {
+		return leftover.Files{}
+	}
 	r := lookReader{collector: c, left: map[string]bool{}, removed: map[string]bool{}, random: map[string]bool{}}
 	r.files.Found = map[string]bool{}
 	for _, l := range c.noted.looks {

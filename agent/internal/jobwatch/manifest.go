@@ -70,18 +70,18 @@ type collector struct {
 	outputs proto.Parts
 }
 
-// Manifest reads the journal of a run that has ended. If its place has no search path, the run's own is taken.
-func (r *Reader) Manifest(run Run) (Usage, error) {
+// newCollector reads the journal of a run that has ended, and finds the paths that its command names.
+func (r *Reader) newCollector(run Run) (*collector, error) {
 	text, err := run.Journal.Read()
 	if err != nil {
-		return Usage{}, err
+		return nil, err
 	}
 	noted := parseJournal(text)
 	noted.searchPath = slices.DeleteFunc(noted.searchPath, func(path string) bool { return isIn(path, run.Ignored...) })
 	if run.Place.SearchPath == nil {
 		run.Place.SearchPath = noted.searchPath
 	}
-	c := collector{
+	c := &collector{
 		Run: run, reader: r, packages: r.newPackages(run.Place), namer: run.Place.namer(), noted: noted,
 		used:    Usage{LeftOut: map[string]string{}, SearchPath: noted.searchPath},
 		sources: map[proto.Part][]string{}, outputs: proto.Parts{},
@@ -90,6 +90,15 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	c.readCommand(append(splitWords(strings.Join(run.Words, " ")), noted.scripts...), []string{run.Place.Folder})
 	c.noteTestedWeights()
 	c.followRoutes()
+	return c, nil
+}
+
+// Manifest returns what a run that has ended has used. If its place has no search path, the run's own is taken.
+func (r *Reader) Manifest(run Run) (Usage, error) {
+	c, err := r.newCollector(run)
+	if err != nil {
+		return Usage{}, err
+	}
 	c.noteSearchPath()
 	own := c.addPackages()
 	c.addFiles(own)
@@ -103,9 +112,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	c.used.Outputs = c.outputs.First(maxOutputs).Sorted()
 	c.used.Wanted = c.findWanted()
 	c.used.Loads = c.listLoads()
-	if len(run.Words) > 0 || len(noted.looks) > 0 {
-		c.used.Files = c.readLooks()
-	}
+	c.used.Files = c.readLooks()
 	return c.used, nil
 }
 
@@ -115,8 +122,8 @@ func (c *collector) followRoutes() {
 	for _, route := range c.noted.routes {
 		c.namer.follow(route, 0)
 		hasNamedFolder := c.namer[filepath.Dir(realPath(route))] != ""
-		isOwnCode := c.noted.files[route].ran && !c.findOrigin(route).isInstalled()
-		if isOwnCode && isLink(route) && !hasNamedFolder {
+		isLinkedCode := c.noted.files[route].ran && isLink(route)
+		if isLinkedCode && !hasNamedFolder && !c.findOrigin(route).isInstalled() {
 			c.sources[proto.NewPart(proto.PartLink, c.namer.name(route))] = []string{route}
 		}
 	}
