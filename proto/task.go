@@ -59,6 +59,9 @@ type Task struct {
 	// Leftovers has the files that have changed runs of any version of the workload, by the text of its command then.
 	// That is empty for a function. The leader adds them when it sends the task, and they are not stored.
 	Leftovers map[string][]string `json:"leftovers,omitempty"`
+	// Span runs from the smallest to the largest of the cells that are being measured, and differ from this one only
+	// in size. An agent may record those two in order to fork its runs. It is not stored either.
+	Span Domain `json:"span,omitzero"`
 }
 
 // Pool is the queue that this task belongs to.

@@ -95,7 +95,7 @@ func (r *taskRuns) run(ctx context.Context, task proto.Task) (observed, error) {
 
 // tryFork forks a task if it lies between two fresh runs, and forks have equalled those.
 func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed, hasForked bool, err error) {
-	for _, recording := range r.group.BorrowEnds(task) {
+	for _, recording := range r.group.ListExtraRecordings(task) {
 		if _, err := r.runFresh(ctx, recording); err != nil {
 			return seen, false, err
 		}

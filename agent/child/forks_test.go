@@ -40,6 +40,7 @@ type forkJob struct {
 	folder, site string
 	env          map[string]string
 	fence        proto.Fence
+	span         proto.Domain
 }
 
 func newForkJob(t *testing.T, command string, files map[string]string, changes ...func(*Config)) forkJob {
@@ -82,6 +83,7 @@ func (job forkJob) run(length int, quota proto.Bytes) probe.Observation {
 	task.Cell.Workload.Params = map[string]string{proto.ParamCommand: job.cfg.Commands["job"].Words.String()}
 	task.Cell.SeqLen, task.Cell.Env, task.Quota = length, job.env, quota
 	task.Fence += job.fence
+	task.Span = job.span
 	if quota == 0 {
 		task.Kind = proto.TaskRecord
 	}
@@ -149,6 +151,29 @@ func TestSizesBetweenTwoComparedRunsAreForked(t *testing.T) {
 			t.Errorf("a probe with other settings must first compare both ends with those: %+v", e)
 		}
 	})
+}
+
+func TestAnAgentRecordsTheEndThatAnotherHasGot(t *testing.T) {
+	t.Parallel()
+	batch := taskOf("job").Cell.Batch
+	for _, c := range []struct {
+		fresh []int
+		runs  int
+	}{{[]int{20}, 4}, {[]int{50}, 5}, {[]int{20, 80}, 3}} {
+		job := newForkScript(t, forkScript)
+		job.span = proto.Domain{SeqLen: proto.Range{20, 80}, Batch: proto.Range{batch, batch}}
+		for _, length := range c.fresh {
+			if runs := job.expect(length, "fresh").Evidence.Runs; runs != 1 {
+				t.Errorf("the fresh recording of length %d takes %d runs", length, runs)
+			}
+		}
+		if runs := job.expect(40, "forked").Evidence.Runs; runs != c.runs {
+			t.Errorf("after the lengths %v, the first fork takes %d runs, want %d", c.fresh, runs, c.runs)
+		}
+		if runs := job.expect(70, "forked").Evidence.Runs; runs != 1 {
+			t.Errorf("after the lengths %v, the second fork takes %d runs", c.fresh, runs)
+		}
+	}
 }
 
 func TestAForkRunsItsCommandAsPythonWould(t *testing.T) {

@@ -28,8 +28,9 @@ type windows struct {
 	// due are the open tasks that are not held back: the queue ought to have them.
 	due   map[proto.TaskID]*openTask
 	pools map[proto.Pool]*window
-	// leftovers follow the same records.
+	// leftovers and spans follow the same records.
 	leftovers leftovers
+	spans     spans
 }
 
 // window is one pool's.
@@ -61,7 +62,7 @@ const (
 )
 
 func newWindows(limit, depth func(proto.Pool) int) *windows {
-	return &windows{limit: limit, depth: depth, leftovers: leftovers{},
+	return &windows{limit: limit, depth: depth, leftovers: leftovers{}, spans: spans{},
 		open: map[proto.TaskID]*openTask{}, due: map[proto.TaskID]*openTask{}, pools: map[proto.Pool]*window{}}
 }
 
@@ -100,6 +101,7 @@ func (w *windows) move(t *openTask, to taskState) {
 func (w *windows) follow(v registry.View) {
 	for before, after := range v.Records.Since(w.records) {
 		w.leftovers.note(before, after)
+		w.spans.note(before, after)
 		now := openOf(after)
 		for _, o := range openOf(before) {
 			stays := slices.ContainsFunc(now, func(n registry.OpenTask) bool { return n.Task.ID == o.Task.ID && n.Task.Fence == o.Task.Fence })

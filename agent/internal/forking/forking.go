@@ -3,7 +3,7 @@
 //
 // A job begins with fresh runs. Once a size lies between two of those, both are repeated in forks. If these equal the
 // fresh runs, all sizes between the two are forked. The coordinator hands out a sweep's smallest and largest cell
-// first, so an agent mostly needs no other fresh runs.
+// first, so an agent mostly needs no other fresh runs. It records one that another agent has got by itself.
 //
 // Start reading at Group.FindEnds, then Plan.
 package forking
@@ -45,7 +45,7 @@ func (s *Start) Plan() *Plan {
 func (s *Start) forgetComparisons() {
 	s.plan, s.isPlanFixed = nil, false
 	for _, g := range s.groups {
-		g.references, g.hasBorrowed = nil, false
+		g.references, g.hasRecordedExtra = nil, false
 	}
 }
 
@@ -69,9 +69,9 @@ type Group struct {
 
 	start *Start
 	// family is the same for groups that differ only in their variables.
-	family      string
-	references  []*Reference
-	hasBorrowed bool
+	family           string
+	references       []*Reference
+	hasRecordedExtra bool
 }
 
 // Reference is a fresh run, against which a fork can be held.
@@ -171,24 +171,57 @@ func (g *Group) measuresAgain(task proto.Task) bool {
 	return own != nil && own.IsRepeatedBy(task) && (own.Task.ID != task.ID || own.Task.Fence != task.Fence)
 }
 
-// BorrowEnds returns the recordings that would give a probe ends, if other variables have them. The fleet records no
-// cell that differs from another only in its allocator settings. They are returned only once.
-func (g *Group) BorrowEnds(task proto.Task) (recordings []proto.Task) {
-	if g.hasBorrowed || g.FreshBecause != "" || task.Kind != proto.TaskProbe || g.FindEnds(task) != nil {
+// ListExtraRecordings returns those that would give a task ends, although nobody has asked this agent for them. They
+// are returned only once.
+func (g *Group) ListExtraRecordings(task proto.Task) []proto.Task {
+	if g.hasRecordedExtra || g.FreshBecause != "" || g.measuresAgain(task) || g.FindEnds(task) != nil {
+		return nil
+	}
+	ends := g.borrowEnds(task)
+	if len(ends) == 0 {
+		ends = g.listLackingEnds(task)
+	}
+	g.hasRecordedExtra = len(ends) > 0
+	return lists.Map(ends, func(end proto.Task) proto.Task {
+		end.Kind, end.Quota, end.Expect = proto.TaskRecord, 0, ""
+		end.Cell.Env = task.Cell.Env
+		return end
+	})
+}
+
+// borrowEnds returns the ends that a probe has under other variables. The fleet records no cell that differs from
+// another only in its allocator settings.
+func (g *Group) borrowEnds(task proto.Task) []proto.Task {
+	if task.Kind != proto.TaskProbe {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(g.start.groups)) {
-		if other := g.start.groups[key]; other.family == g.family && len(recordings) == 0 {
-			recordings = lists.Map(other.FindEnds(task), func(end *Reference) proto.Task {
-				borrowed := end.Task
-				borrowed.Kind, borrowed.Quota, borrowed.Expect = proto.TaskRecord, 0, ""
-				borrowed.Cell.Env = task.Cell.Env
-				return borrowed
-			})
+		other := g.start.groups[key]
+		if ends := other.FindEnds(task); other.family == g.family && ends != nil {
+			return lists.Map(ends, func(end *Reference) proto.Task { return end.Task })
 		}
 	}
-	g.hasBorrowed = len(recordings) > 0
-	return recordings
+	return nil
+}
+
+// listLackingEnds returns the ends of a task's span that other agents have got. There are none until a run has shown
+// that the job is short and can be forked, or if the task itself records an end.
+func (g *Group) listLackingEnds(task proto.Task) (lacking []proto.Task) {
+	if len(g.references) == 0 || !task.Span.Contains(task.Cell.SeqLen, task.Cell.Batch) {
+		return nil
+	}
+	for i := range task.Span.SeqLen {
+		end := task
+		end.Cell.SeqLen, end.Cell.Batch = task.Span.SeqLen[i], task.Span.Batch[i]
+		if g.findReference(end.Cell) != nil {
+			continue
+		}
+		if task.Kind == proto.TaskRecord && isSameSize(end.Cell, task.Cell) {
+			return nil
+		}
+		lacking = append(lacking, end)
+	}
+	return slices.CompactFunc(lacking, func(a, b proto.Task) bool { return isSameSize(a.Cell, b.Cell) })
 }
 
 // chooseEnd prefers a reference that is confirmed already, and else the one that vouches for the most sizes.
