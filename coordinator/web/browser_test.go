@@ -132,7 +132,10 @@ func (b *browser) noErrors(what string) {
 func (b *browser) until(what, script string) {
 	b.Helper()
 	for end := time.Now().Add(patience); ; {
-		_, err := chromedp.Run(b.ctx, chromedp.Poll[chromedp.Void](script, chromedp.WithPollingTimeout(time.Until(end))))
+		// A page that goes into the back/forward cache is frozen, and with it the script and its own time limit.
+		attempt, cancel := context.WithTimeout(b.ctx, 5*time.Second)
+		_, err := chromedp.Run(attempt, chromedp.Poll[chromedp.Void](script))
+		cancel()
 		if err == nil {
 			return
 		}
