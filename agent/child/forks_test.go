@@ -212,7 +212,9 @@ threading.Thread(target=lambda: (threading.main_thread().join(), plain.write(", 
 	if err != nil {
 		t.Fatalf("an archive gets its index when it is released: %v", err)
 	}
-	defer archive.Close()
+	if err := archive.Close(); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestAJobSaysWhyItRunsFresh(t *testing.T) {

@@ -201,6 +201,11 @@ var reasonCases = map[warning.Code]struct {
 		c.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Steps = &proto.Steps{Rises: true} }
 		c.sweepUsual()
 	}},
+	warning.WritesSamples: {InBoth, func(c *reasonCase) {
+		steps := proto.Steps{Kinds: []proto.StepKind{{Trains: true, Count: 5}, {Module: "Net", Count: 1, Tokens: 20}}}
+		c.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Steps = &steps }
+		c.sweepUsual()
+	}},
 	warning.SameAtAllSizes: {InBoth, func(c *reasonCase) {
 		padWithDigests(c.Rig, toOneSize)
 		c.sweepUsual()
