@@ -330,7 +330,7 @@ func (s *survey) describe(f Formula, p part) []string {
 		waste = "may waste more than 10 %"
 	}
 	if !s.settings.Expandable {
-		waste += "; PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True would make memory grow smoothly"
+		waste += "; if fragmentation is the cause, PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True helps"
 	}
 	return []string{check, waste}
 }
