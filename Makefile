@@ -24,7 +24,7 @@ PYTHON    ?= python3
 SEED      ?= 1
 N         ?= 10000
 ARCH      ?= $(shell go env GOHOSTARCH)
-NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
+NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 
 GOBUILD ?= $(FASTGC) go build
@@ -74,7 +74,7 @@ mutants: ## list the faults that the tests of PKG=./dir miss; the faulty code ma
 		unleash --timeout-coefficient 20 --output-statuses lct '$(or $(PKG),$(error name a package, as in PKG=./internal/base/backoff))'
 
 vulncheck: ## look for known vulnerabilities with govulncheck; needs its database, or a copy as VULNDB=url
-	$(FASTGC) go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/...
+	$(FASTGC) go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/...
 
 test-gpu: ## the tests that need this machine's GPU; PYTHON needs torch and transformers
 	PYTHON='$(PYTHON)' go test -tags gpu -count=1 -p 1 -timeout 30m $$(grep -rl '^//go:build gpu' --include='*_test.go' . | xargs dirname | sort -u)

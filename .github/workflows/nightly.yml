@@ -31,7 +31,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --privileged # the sandbox's tests make namespaces
     steps:
       - uses: actions/checkout@v5
@@ -41,6 +41,6 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           cache: nightly-${{ matrix.stage }}
-      - run: apt-get -qy install maven # .ci/workflow-tools fetches Nextflow with it
+      - run: micromamba install -q -y -p /opt/tools --override-channels -c conda-forge openjdk=25 maven=3.10 # for Nextflow
         if: matrix.stage == 'services'
       - run: make nightly FUZZTIME=60s STAGES='${{ matrix.stage }}'

@@ -23,9 +23,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: make vulncheck # with the very Go that builds the packages
       - run: deploy/package/release "$GITHUB_REF_NAME" "$RUNNER_TEMP/release"
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file "$RUNNER_TEMP/release/notes.md" "$RUNNER_TEMP"/release/files/*
@@ -47,9 +50,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Log in to the registry
         run: |
           : "${REGISTRY:?set the repository variable IMAGE_REGISTRY to HOST/OWNER}"

@@ -24,7 +24,7 @@ func recordedShapes() (shapes [][2]int) {
 }
 
 // TestProgramsAreOfTheRecordings: the embedded programs are what the embedded
-// recordings give, to the byte.
+// recordings give.
 func TestProgramsAreOfTheRecordings(t *testing.T) {
 	var recordings []allocator.Recording
 	for _, s := range recordedShapes() {
@@ -48,7 +48,12 @@ func TestProgramsAreOfTheRecordings(t *testing.T) {
 		}
 		return
 	}
-	if !bytes.Equal(bytes.TrimSpace(programText), want) {
+	// Each release of Go may deflate the steps in another way, so this one packs the embedded ones again.
+	var embedded allocator.Family
+	if err := json.Unmarshal(programText, &embedded); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := json.Marshal(&embedded); err != nil || !bytes.Equal(got, want) {
 		t.Error("programs/esmfold.json is not what the recordings give: run go test ./agent/sim -run Programs -rewrite")
 	}
 }

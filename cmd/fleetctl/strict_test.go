@@ -112,13 +112,14 @@ func TestKeysAreNeverReplaced(t *testing.T) {
 // TestFlagErrors are sentences of this program.
 func TestFlagErrors(t *testing.T) {
 	for line, says := range map[string]string{
-		"quota max-batch --seq-len 1e3":                  `--seq-len "1e3" must be an integer`,
-		"quota max-batch --seq-len 99999999999999999999": `--seq-len "99999999999999999999" is out of range`,
+		"quota max-batch --seq-len 1e3":                  `"1e3" for "--seq-len" flag: must be an integer`,
+		"quota max-batch --seq-len 99999999999999999999": `"99999999999999999999" for "--seq-len" flag: must be an integer`,
+		"matrix retract a --seq-len 128,x":               `--seq-len has "x", which must be an integer`,
 		"quota recommend":                                "name the input with --seq-len 384, or many with",
 		"matrix diff a b --card-memory 24":               `--card-memory "24" is 24 bytes, less than any card has`,
 		"cluster backup":                                 "fleetctl cluster backup requires --output; see",
 		"matrix list --server":                           "flag needs an argument: --server; see fleetctl matrix list --help",
-		"token new --role read --name a --expires 1":     `missing unit in duration "1"`,
+		"token new --role read --name a --expires 1":     `"1" for "--expires" flag: must be a duration like "30s"`,
 	} {
 		_, stderr, code := fleetctl(t, strings.Fields(line)...)
 		if code != exitcode.Usage || !strings.Contains(stderr, says) || strings.Contains(stderr, "strconv") {

@@ -11,10 +11,14 @@ runs:
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         apt-get -q update
-        apt-get -qy install python3-venv zstd
+        apt-get -qy install zstd
     - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
+    - shell: bash
+      run: |
+        micromamba create -q -y -p /opt/tools --override-channels -c conda-forge python=3.15 pip gcc=16 gxx=16 nodejs=26
+        echo /opt/tools/bin >>"$GITHUB_PATH"
     - uses: actions/cache@v5
       with:
         path: |

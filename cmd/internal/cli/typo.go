@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -84,26 +85,16 @@ func nearestFlag(c *cobra.Command, err error) string {
 	return ""
 }
 
-var (
-	badNumber = regexp.MustCompile(`(?s)^invalid argument (".*") for "(?:-\w, )?(--[a-z0-9-]+)" flag: strconv\.(\w+): parsing .*: (.*)$`)
-	flagWord  = regexp.MustCompile(`"([a-z0-9-]+)"`)
-)
+var flagWord = regexp.MustCompile(`"([a-z0-9-]+)"`)
 
-// flagError is what is wrong with a flag, without the name of the function that
-// found it.
+// flagError is what is wrong with a flag. For a list of integers, pflag would name the function that found it.
 func flagError(err error) string {
-	m := badNumber.FindStringSubmatch(err.Error())
-	switch {
-	case m == nil:
+	invalid, isInvalid := errors.AsType[*pflag.InvalidValueError](err)
+	number, isNumber := errors.AsType[*strconv.NumError](err)
+	if !isInvalid || !isNumber {
 		return err.Error()
-	case m[4] == "value out of range":
-		return m[2] + " " + m[1] + " is out of range"
-	case m[3] == "ParseFloat":
-		return m[2] + " " + m[1] + " must be a number, such as 0.5"
-	case m[3] == "ParseBool":
-		return m[2] + " " + m[1] + " must be true or false"
 	}
-	return m[2] + " " + m[1] + " must be an integer"
+	return fmt.Sprintf("--%s has %q, which must be an integer", invalid.GetFlag().Name, number.Num)
 }
 
 // explainMissingFlags rewords cobra's error, which has no type, for flags that a command

@@ -157,7 +157,8 @@ func openFiles(dir string) (*posix.Posix, error) {
 	if err := os.MkdirAll(buckets, 0o755); err != nil {
 		return nil, err
 	}
-	options := posix.PosixOpts{CopyObjectThreshold: maxCopy}
+	// Only this process serves the folder, so it needs no lock files, which some file systems cannot lock.
+	options := posix.PosixOpts{CopyObjectThreshold: maxCopy, ObjectLockMode: posix.ObjectLockModeLocal}
 	_, err := os.Stat(sidecar)
 	if errors.Is(err, fs.ErrNotExist) && attributesWork(buckets) {
 		return posix.New(buckets, meta.XattrMeta{}, options)

@@ -21,7 +21,9 @@ const (
 	pythonPackage = "oomfleet_virtual"
 	hookFolder    = "oomfleet_virtual_hook"
 	nvmlFolder    = "nvml"
-	compilerFlags = " -O1 -fPIC -fvisibility=hidden -pthread"
+
+	// The source is C23. It is compiled beside the job's CUDA, which may need a GCC that knows C23 only as gnu2x.
+	compilerFlags = " -std=gnu2x -O1 -fPIC -fvisibility=hidden -pthread"
 )
 
 // installation is the embedded source, unpacked into the user's cache.

@@ -3,8 +3,6 @@ package natsq_test
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -119,17 +117,11 @@ func TestStrandedReport(t *testing.T) {
 		}
 	}
 	must(q.Report(ctx, queuetest.NewResult(queuetest.NewTask("1", 1, 7), "gpu-1")))
-	stream := filepath.Join(srv.dir, "jetstream", "$G", "streams", natsq.ResultsStream)
-	before := t.TempDir()
-	must(os.CopyFS(before, os.DirFS(filepath.Join(stream, "msgs"))))
-	report, err := q.NextReport(ctx)
+	_, err := q.NextReport(ctx)
 	must(err)
-	must(report.Ack(ctx))
-	must(srv.in.Close()) // a clean stop, which writes the consumer's state
-	must(srv.cmd.Wait())
-	must(os.RemoveAll(filepath.Join(stream, "msgs")))
-	must(os.CopyFS(filepath.Join(stream, "msgs"), os.DirFS(before)))
-	srv.start()
+	// This too moves the consumer past a report that stays in the stream.
+	_, err = operator(t, srv.url).ResetConsumerToSequence(ctx, natsq.ResultsStream, "intake", 2)
+	must(err)
 	delivered := make(chan error, 1)
 	go func() {
 		_, err := q.NextReport(ctx)

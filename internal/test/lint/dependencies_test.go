@@ -108,7 +108,7 @@ var dependencies = []dependency{
 
 func TestDependenciesHaveReasons(t *testing.T) {
 	var required []string
-	direct := regexp.MustCompile(`(?m)^(?:require |\t)(\S+\.\S+) v\S+$`)
+	direct := regexp.MustCompile(`(?m)^(?:require |\t)(\S+\.\S+) v\S+(?: // [A-Z].*)?$`)
 	for _, m := range direct.FindAllStringSubmatch(load(t).texts["go.mod"], -1) {
 		required = append(required, m[1])
 	}

@@ -29,7 +29,6 @@ var mayRead = map[string]string{
 	"agent/child Failure":                            "torch's errors",
 	"agent/child hasOldDriver":                       "torch's reason for finding no GPU",
 	"agent/internal/jobwatch addValue":               "the stored name of a package",
-	"cmd/internal/cli flagError":                     "the errors of pflag",
 	"cmd/internal/cli wrongArguments":                "the errors of cobra",
 	"cmd/internal/cli explainMissingFlags":           "the errors of cobra",
 	"cmd/internal/cli unreached":                     "the status line of net/http",

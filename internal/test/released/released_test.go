@@ -3,12 +3,14 @@ package released
 import (
 	"archive/zip"
 	"bytes"
+	"compress/flate"
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
@@ -133,7 +135,7 @@ func checkStore(t *testing.T, folder string, view registry.View) {
 		must(t, err)
 		var family allocator.Family
 		must(t, json.Unmarshal(text, &family))
-		checkValues(t, fmt.Sprint("the memory model ", program.Digest), text, marshal(t, &family))
+		checkValues(t, fmt.Sprint("the memory model ", program.Digest), inflateSteps(t, text), inflateSteps(t, marshal(t, &family)))
 	}
 	for stored, err := range store.List(t.Context()) {
 		must(t, err)
@@ -165,8 +167,22 @@ func checkModelFiles(t *testing.T, folder string) {
 		text := readFile(t, path)
 		model, err := memorymodel.Read(bytes.NewReader(text), path)
 		must(t, err)
-		checkValues(t, filepath.Base(path), text, marshal(t, model))
+		checkValues(t, filepath.Base(path), inflateSteps(t, text), inflateSteps(t, marshal(t, model)))
 	}
+}
+
+var packedSteps = regexp.MustCompile(`"steps": ?"[^"]*"`)
+
+// inflateSteps unpacks the steps in the JSON of a memory model, since each release of Go may deflate them in another way.
+func inflateSteps(t *testing.T, model []byte) []byte {
+	t.Helper()
+	return packedSteps.ReplaceAllFunc(model, func(field []byte) []byte {
+		var piece struct{ Steps []byte }
+		must(t, json.Unmarshal(fmt.Appendf(nil, "{%s}", field), &piece))
+		steps, err := io.ReadAll(flate.NewReader(bytes.NewReader(piece.Steps)))
+		must(t, err)
+		return fmt.Appendf(nil, `"steps":"%x"`, steps)
+	})
 }
 
 func checkValues(t *testing.T, name string, stored, read []byte) {

@@ -60,14 +60,14 @@ func TestParseSettings(t *testing.T) {
 // than was meant; the message names the item.
 func TestParseSettingsRefuses(t *testing.T) {
 	for conf, want := range map[string]string{
-		"expandable_segments:true":                      "True or False",
-		"expandable_segments=True":                      "needs a value",
-		"expandable_segments":                           "needs a value",
-		"expandable_segments:":                          "needs a value",
-		"max_split_size_mb:128,,backend:native":         "empty item",
-		",":                                             "empty item",
-		"max_split_size_mb:10":                          "at least 20",
-		"max_split_size_mb:x":                           "whole number",
+		"expandable_segments:true":              "True or False",
+		"expandable_segments=True":              "needs a value",
+		"expandable_segments":                   "needs a value",
+		"expandable_segments:":                  "needs a value",
+		"max_split_size_mb:128,,backend:native": "empty item",
+		",":                                     "empty item",
+		"max_split_size_mb:10":                  "at least 20",
+		"max_split_size_mb:x":                   "whole number",
 		"max_split_size_mb:29,large_segment_size_mb:30": "at least 30",
 		"max_non_split_rounding_mb:19":                  "at least 20",
 		"max_non_split_rounding_mb:-1":                  "out of range",

@@ -106,7 +106,7 @@ func (m monomial) String() string {
 	return s
 }
 
-// MarshalJSON writes the family in a form that UnmarshalJSON reads; the same
+// MarshalJSON writes the family in a form that UnmarshalJSON reads; in one build, the same
 // family gives the same bytes.
 func (f *Family) MarshalJSON() ([]byte, error) { return json.Marshal(f.document()) }
 
