@@ -192,6 +192,23 @@ print("", own.LENGTH, facts, sys.orig_argv[1:-1], end="", file=sys.stderr)
 	}
 }
 
+func TestAForkStartsWorkersAsPythonWould(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, `import multiprocessing, sys, torch, library
+def read_length(): return int(sys.argv[1])
+if __name__ == "__main__":
+    print(library.how(), end="", file=sys.stderr)
+    for method in multiprocessing.get_all_start_methods():
+        worker = multiprocessing.get_context(method).Process(target=read_length)
+        worker.start()
+        worker.join()
+        assert worker.exitcode == 0, method
+    held = torch.hold(read_length())
+`)
+	job.recordEnds()
+	job.expect(40, "forked")
+}
+
 func TestAForkEndsAsPythonWould(t *testing.T) {
 	t.Parallel()
 	job := newForkScript(t, forkScript+`import atexit, threading, zipfile

@@ -89,6 +89,10 @@ class WatchedArguments(list):
     def copy(self) -> list:
         return self[:]
 
+    def __reduce__(self) -> tuple:
+        """multiprocessing sends the arguments to each worker that it does not fork, which knows only plain lists."""
+        return list, (self[:],)
+
 
 class QuickExit:
     """Ends a script's fork without taking the shared packages apart, which takes longer than most short jobs.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import functools
+import re
 import sys
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -75,7 +76,7 @@ def find_output_position(name: str, is_method: bool) -> int:
     function: Any = next((functions[name] for functions in packages if name in functions), None)
     if hasattr(function, "nin"):  # a ufunc
         return int(function.nin)
-    has_output = " out : " in str(function.__doc__) or name in ("reduce", "accumulate", "reduceat")
+    has_output = re.search(r"\bout : ", str(function.__doc__)) or name in ("reduce", "accumulate", "reduceat")
     return 2 - is_method if has_output else sys.maxsize
 
 

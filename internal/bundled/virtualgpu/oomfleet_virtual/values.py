@@ -19,6 +19,7 @@ from typing import Any
 
 import torch
 from torch import Tensor
+from torch.nn.parameter import is_lazy
 
 from . import caught, host, made_up, probes, redraws, sites
 from .names import COMPARISONS, ELEMENTWISE, RANDOM
@@ -159,7 +160,7 @@ class Values(torch.overrides.TorchFunctionMode):
         if not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
             return self.run_before_card(func, args, kwargs)
         traits = describe(getattr(func, "__name__", ""), getattr(func, "__module__", None) or "")
-        if is_tracing():
+        if is_tracing() or args and is_lazy(args[0]):  # a lazy module's parameter has no values yet, and refuses to tell its size
             return func(*args, **kwargs)
         if traits.ignored:
             if traits.name in ("backward", "grad", "view", "split", "chunk", "expand"):

@@ -26,6 +26,10 @@ except RuntimeError as error:  # guess: handler
         raise
 torch.cuda.empty_cache()
 
+# A lazy module moves to the card before its parameters have a size.
+lazy = torch.nn.Sequential(torch.nn.LazyLinear(8), torch.nn.LazyBatchNorm1d()).cuda().to(torch.bfloat16)
+assert lazy(torch.ones(4, 3, device="cuda", dtype=torch.bfloat16)).shape == (4, 8) and lazy[0].weight.is_cuda
+
 # Masks, lengths and indices are true.
 lengths = torch.tensor([3, 7, 5]).cuda()
 mask = torch.arange(lengths.max(), device="cuda") < lengths[:, None]
