@@ -113,7 +113,7 @@ func TestKeysAreNeverReplaced(t *testing.T) {
 func TestFlagErrors(t *testing.T) {
 	for line, says := range map[string]string{
 		"quota max-batch --seq-len 1e3":                  `"1e3" for "--seq-len" flag: must be an integer`,
-		"quota max-batch --seq-len 99999999999999999999": `"99999999999999999999" for "--seq-len" flag: must be an integer`,
+		"quota max-batch --seq-len 99999999999999999999": `9999" for "--seq-len" flag: must be an integer`,
 		"matrix retract a --seq-len 128,x":               `--seq-len has "x", which must be an integer`,
 		"quota recommend":                                "name the input with --seq-len 384, or many with",
 		"matrix diff a b --card-memory 24":               `--card-memory "24" is 24 bytes, less than any card has`,

@@ -135,7 +135,8 @@ func checkStore(t *testing.T, folder string, view registry.View) {
 		must(t, err)
 		var family allocator.Family
 		must(t, json.Unmarshal(text, &family))
-		checkValues(t, fmt.Sprint("the memory model ", program.Digest), inflateSteps(t, text), inflateSteps(t, marshal(t, &family)))
+		name := fmt.Sprint("the memory model ", program.Digest)
+		checkValues(t, name, inflateSteps(t, text), inflateSteps(t, marshal(t, &family)))
 	}
 	for stored, err := range store.List(t.Context()) {
 		must(t, err)
@@ -173,7 +174,7 @@ func checkModelFiles(t *testing.T, folder string) {
 
 var packedSteps = regexp.MustCompile(`"steps": ?"[^"]*"`)
 
-// inflateSteps unpacks the steps in the JSON of a memory model, since each release of Go may deflate them in another way.
+// inflateSteps unpacks the steps in a memory model's JSON, since each release of Go may deflate them differently.
 func inflateSteps(t *testing.T, model []byte) []byte {
 	t.Helper()
 	return packedSteps.ReplaceAllFunc(model, func(field []byte) []byte {
