@@ -23,7 +23,8 @@ def list_classes() -> list[type]:
     classes: dict[int, type] = {}  # by id, since a metaclass may define how its classes compare
     waiting: list[type] = [object]
     while waiting:
-        new = {id(kind): kind for kind in type.__subclasses__(waiting.pop()) if id(kind) not in classes}
+        subclasses: list[type] = type.__subclasses__(waiting.pop())
+        new = {id(kind): kind for kind in subclasses if id(kind) not in classes}
         classes |= new
         waiting.extend(new.values())
     return list(classes.values())
