@@ -235,6 +235,7 @@ def main() -> int:
     known = json.loads((args.folder / "sizes.json").read_text())
     if min(args.sizes, args.agents) < 1 or set(args.jobs) - set(known):
         parser.error(f"--sizes and --agents must be at least 1, and the jobs are {', '.join(known)}")
+    os.environ["USE_HUB_KERNELS"] = "0"  # or else transformers downloads kernels, and virtual jobs have no network
     chosen = {job: known[job] for job in args.jobs or known}
     too_low = 0
     seconds = {"this": 0.0, "other": 0.0}
