@@ -16,12 +16,14 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
+
+	"github.com/oomfleet/oomfleet/internal/base/filelock"
 )
 
 // store is the data folder, opened and looked over.
 type store struct {
 	dir       string
-	lock      *os.File
+	lock      *filelock.Lock
 	meta      *metadb.BoltMetaDB
 	log       checkedLog // raft's log and its stable store (term and vote)
 	snapshots *snapshots
@@ -78,13 +80,13 @@ func (s *store) snapshotDir() string { return filepath.Join(s.dir, "snapshots") 
 
 // lockFolder refuses a folder that another process uses; two of them would
 // write two histories into one log.
-func lockFolder(dir string) (*os.File, error) {
-	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o640)
+func lockFolder(dir string) (*filelock.Lock, error) {
+	lock, err := filelock.Take(filepath.Join(dir, "lock"), 0o640)
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("data folder %s is in use by another process: %w", dir, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("lock data folder: %w", err)
-	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("data folder %s is in use by another process: %w", dir, err), lock.Close())
 	}
 	return lock, nil
 }

@@ -20,11 +20,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/oomfleet/oomfleet/internal/base/filelock"
 	"github.com/oomfleet/oomfleet/internal/base/validate"
 )
 
@@ -181,15 +181,14 @@ func lock(dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
+	held, err := filelock.Take(filepath.Join(dir, "LOCK"), 0o600)
+	if errors.Is(err, filelock.ErrHeld) {
 		return nil, fmt.Errorf("folder %s is in use by another server: %w", dir, err)
 	}
-	return f, nil
+	if err != nil {
+		return nil, fmt.Errorf("lock folder %s: %w", dir, err)
+	}
+	return held, nil
 }
 
 func splitAddr(addr string) (host string, port int, err error) {
