@@ -31,7 +31,7 @@ type Command struct {
 	Dir string
 }
 
-// recordingFolder, in the work folder, holds the recorder and its reports during a command's run.
+// recordingFolder, in the work folder, holds the recorder, and its reports during a command's run.
 const recordingFolder = "recording"
 
 // commandTexts is what the agent announces of its commands; nil for none.
@@ -76,13 +76,11 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task, plan *forking.
 func (p *Prober) record(
 	ctx context.Context, task proto.Task, words proto.Command, dir string, plan *forking.Plan,
 ) (observed, error) {
-	// The folder above it must stay, since a warm interpreter's sandbox has it mounted.
-	folder := filepath.Join(p.cfg.WorkDir, recordingFolder, "run")
-	order, err := newOrder(folder, task)
+	order, err := newOrder(filepath.Join(p.cfg.WorkDir, recordingFolder), task)
 	if err != nil {
 		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
-	defer os.RemoveAll(folder) //nolint:errcheck // the next run tries again, and tells
+	defer os.RemoveAll(order.Answers) //nolint:errcheck // the next run tries again, and tells
 	env := order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))
 	seen, err := p.run(ctx, task, &runner.Command{Args: words, Dir: dir, Env: env}, plan)
 	if err != nil || seen.Evidence.Exception != "" || seen.Evidence.TimedOut {
@@ -103,15 +101,20 @@ func refuseParams(w proto.Workload) string {
 	return ""
 }
 
-// newOrder makes the folder of one run anew.
+// newOrder makes an empty folder for the reports of one run. The folder above it must stay, since a warm interpreter's
+// sandbox has it mounted.
 func newOrder(folder string, task proto.Task) (order recorder.Order, err error) {
-	if err := os.RemoveAll(folder); err != nil {
-		return order, fmt.Errorf("remove the last recording: %w", err)
-	}
 	if order.Hook, err = InstallRecorder(filepath.Join(folder, "hook")); err != nil {
 		return order, err
 	}
-	order.Answers, order.NoSnapshot = filepath.Dir(order.Hook), !task.Watched()
+	order.Answers = filepath.Join(filepath.Dir(order.Hook), "run")
+	if err := os.RemoveAll(order.Answers); err != nil {
+		return order, fmt.Errorf("remove the last recording: %w", err)
+	}
+	if err := os.Mkdir(order.Answers, 0o700); err != nil {
+		return order, fmt.Errorf("make the folder for a recording: %w", err)
+	}
+	order.NoSnapshot = !task.Watched()
 	order.Weights = task.Watched()
 	order.Stacks = wantsSteps(task)
 	order.Inputs = wantsSteps(task)

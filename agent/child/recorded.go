@@ -15,7 +15,7 @@ import (
 )
 
 // InstallRecorder writes the files that record other programs into a folder, which it
-// makes, and returns the folder.
+// makes, and returns the folder. Those that are up to date stay, so that Python can use their bytecode.
 func InstallRecorder(folder string) (string, error) {
 	folder, err := filepath.Abs(folder) // a program may run elsewhere
 	if err == nil {
@@ -25,7 +25,11 @@ func InstallRecorder(folder string) (string, error) {
 		return "", fmt.Errorf("write the recorder: %w", err)
 	}
 	for name, text := range recorder.Files() {
-		if err := atomicfile.WriteFile(filepath.Join(folder, name), []byte(text), 0o644); err != nil {
+		path := filepath.Join(folder, name)
+		if found, err := os.ReadFile(path); err == nil && string(found) == text {
+			continue
+		}
+		if err := atomicfile.WriteFile(path, []byte(text), 0o644); err != nil {
 			return "", fmt.Errorf("write the recorder: %w", err)
 		}
 	}

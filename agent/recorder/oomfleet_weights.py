@@ -43,8 +43,6 @@ class WeightsMeter:
         # The process that uses CUDA, while it is watched.
         self.pid = 0
         self.saw_everything = False
-        # The objects that a warm interpreter has frozen are its packages', and too many to search in every fork.
-        self.frozen_before = gc.get_freeze_count()
 
     def prepare(self) -> None:
         """Fails, and then counts nothing, if this torch has no way to hide a function from torch.compile."""
@@ -171,13 +169,19 @@ class WeightsMeter:
             self.hide(self.note_survivors)()
         self.pid = 0
 
+    def list_objects(self) -> list[Any]:
+        """Leaves out those that a warm interpreter has frozen. They are its packages', and too many for every fork."""
+        objects = gc.get_objects()
+        if any(found is self for found in objects):
+            return objects
+        gc.unfreeze()  # the job has frozen its own objects, and this one with them
+        return gc.get_objects()
+
     def note_survivors(self) -> None:
-        if gc.get_freeze_count() > self.frozen_before:
-            gc.unfreeze()  # get_objects leaves frozen objects out
         modules = list_subclasses(self.torch.nn.Module)
         parameters = list_subclasses(self.torch.nn.Parameter)
         tensors: list[Any] = []
-        for found in gc.get_objects():
+        for found in self.list_objects():
             if type(found) in modules:
                 tensors.extend(list_own_tensors(found))
             elif type(found) in parameters:

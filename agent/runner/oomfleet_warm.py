@@ -17,6 +17,7 @@ import stat
 import sys
 import threading
 import types
+import weakref
 from typing import Any, NoReturn
 
 WARM_OPTION = "--warm"
@@ -142,6 +143,26 @@ class QuickExit:
 quick_exit = QuickExit()
 
 
+def keep_operators_registered() -> None:
+    """Otherwise torch would unregister the thousands of operators of the shared packages at the end of each fork."""
+    library = getattr(sys.modules.get("torch.library"), "Library", ())
+    for finalizer in list(weakref.finalize._registry):  # type: ignore[attr-defined]
+        owner, *_ = finalizer.peek() or [None]
+        if isinstance(owner, library):
+            finalizer.atexit = False
+
+
+@contextlib.contextmanager
+def collect_garbage_once() -> "collections.abc.Iterator[None]":
+    """Imports make little garbage, but each collection during them searches all that they have made so far."""
+    usual = gc.get_threshold()
+    gc.set_threshold(0)
+    yield
+    if gc.get_threshold()[0] == 0:  # unless a package has chosen its own
+        gc.set_threshold(usual[0])
+    gc.collect()
+
+
 class SharedImports:
     """Imports the modules of a plan, which Plan in package forking describes, for as long as forks can share them.
 
@@ -178,10 +199,11 @@ class SharedImports:
         sys.addaudithook(self.audit)
         os.environ[ASK_NVML] = "1"
         self.is_importing = True
-        for position, module in enumerate(self.modules):
-            self.position = position
-            if module["file"] not in self.executed and module["name"] not in sys.modules:
-                self.import_module(module["name"])
+        with collect_garbage_once():
+            for position, module in enumerate(self.modules):
+                self.position = position
+                if module["file"] not in self.executed and module["name"] not in sys.modules:
+                    self.import_module(module["name"])
         self.is_importing = False
         if ASK_NVML in self.environ:
             os.environ[ASK_NVML] = self.environ[ASK_NVML]
@@ -191,6 +213,7 @@ class SharedImports:
             raise CannotFork(self.why_no_more)
         if self.start_cuda:
             sys.modules["torch"]._C._cuda_init = self.start_cuda
+        keep_operators_registered()
         sys.stdout.flush()
         sys.stderr.flush()
         gc.freeze()  # a collection in a fork would copy every page

@@ -88,7 +88,8 @@ type Command struct {
 	Env []string `json:"env"`
 	// IsScript has a warm interpreter run Args itself, in its own folder. They are what follows Python's options.
 	IsScript bool `json:"is_script,omitempty"`
-	// Input and Output are files for its standard streams. Both are set, or neither.
+	// Input and Output are set for one of the agent's own commands, and are the files for its standard streams. It runs
+	// in the runner's folder and environment.
 	Input  string `json:"input,omitempty"`
 	Output string `json:"output,omitempty"`
 }

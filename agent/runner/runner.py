@@ -659,9 +659,6 @@ def execute_command(request: dict, *more_arguments: str) -> None:
     env = {**os.environ, **(request.get("env") or {}), **read_entries(command["env"])}
     env["PATH"] = os.path.dirname(sys.executable) + os.pathsep + env.get("PATH", os.defpath)  # as in an activated environment
     os.chdir(command["dir"])
-    if command.get("input"):
-        os.dup2(os.open(command["input"], os.O_RDONLY), 0)
-        os.dup2(os.open(command["output"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), 1)
     os.set_inheritable(EVENTS_FD, False)
     for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, and exec would hand that on
         signal.signal(number, signal.SIG_DFL)
@@ -683,6 +680,16 @@ def become_command(request: dict) -> None:
         emit("failed", id=request["id"], phase="start", exception=type(error).__name__,
              message=f"{command['args'][0]} cannot be started in {command['dir']}: {error}")
     os._exit(127)
+
+
+def spawn_helper(command: dict) -> int:
+    """Starts one of the agent's own commands, and returns its id. A fork would first copy all our page tables."""
+    files = [
+        (os.POSIX_SPAWN_OPEN, 0, command["input"], os.O_RDONLY, 0),
+        (os.POSIX_SPAWN_OPEN, 1, command["output"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600),
+        (os.POSIX_SPAWN_CLOSE, EVENTS_FD),
+    ]
+    return os.posix_spawnp(command["args"][0], command["args"], os.environ, file_actions=files, setpgroup=0)
 
 
 def become_script(request: dict) -> None:
@@ -830,6 +837,9 @@ class Parent:
 
     def start(self, request):
         self.run_id = request["id"]
+        if request.get("command", {}).get("input"):
+            self.start_helper(request["command"])
+            return
         kind, quota, extra = request.get("quota_kind"), request.get("quota_bytes") or 0, {}
         try:
             if kind == "process" and (quota or self.mps.present()):
@@ -850,6 +860,15 @@ class Parent:
             os.environ.update(extra)
             self.become_run(request, before)
         self.pid = pid
+
+    def start_helper(self, command: dict) -> None:
+        try:
+            self.pid = spawn_helper(command)
+        except OSError as error:
+            emit("fault", id=self.run_id, message=f"{command['args'][0]} cannot be started: {error}")
+            self.end_run(code=1)
+            return
+        emit("started", id=self.run_id, pid=self.pid)
 
     def become_run(self, request: dict, used_before: "int | None") -> None:
         """Never returns."""
