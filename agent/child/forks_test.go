@@ -291,6 +291,26 @@ func TestImportsThatForksCannotShareAreLeftToThem(t *testing.T) {
 	}
 }
 
+// accelerate does this when a script builds its TrainingArguments.
+func TestAVariableThatIsSetForAMomentKeepsNoImportFromBeingShared(t *testing.T) {
+	t.Parallel()
+	const report = "print('', library.SETTING, end='', file=sys.stderr)"
+	const cleared = "kept = dict(os.environ); os.environ.clear(); "
+	for change, said := range map[string]string{
+		"os.environ['SETTING'] = '1'; del os.environ['SETTING']":                 "forked None",
+		cleared + "os.environ.update(kept)":                                      "forked None",
+		"os.environ['SETTING'] = '1'; import library; del os.environ['SETTING']": "fresh 1",
+		cleared + "import library; os.environ.update(kept)":                      "fresh None",
+		"os.environ['SETTING'] = '1'; os.environ['SETTING'] = '2'":               "fresh 2",
+	} {
+		job := newForkScript(t, "import os, torch\n"+change+"\n"+forkScript+report)
+		job.recordEnds()
+		if why := job.expect(40, said).Evidence.FreshBecause; why != "" {
+			t.Errorf("after %s, the job runs fresh because %s", change, why)
+		}
+	}
+}
+
 func TestAForkSeesWhatHasChangedSinceItsInterpreterStarted(t *testing.T) {
 	t.Parallel()
 	inBothPlaces(t, func(t *testing.T, place func(*Config)) {

@@ -33,9 +33,10 @@ func TestAPlanLeavesOutThePackageThatIsTheJob(t *testing.T) {
 	plan, _ := newPlan(python, []Load{
 		{File: "tool/__init__.py", Module: "tool"},
 		{File: "torch/__init__.py", Module: "torch"},
-		{File: "torch/__init__.py", Module: "torch", Variable: "BY_AN_IMPORT"},
+		{File: "torch/__init__.py", Module: "torch", Variable: "BY_AN_IMPORT", IsInForce: true},
+		{File: "tool/train.py", Module: "tool.train", Variable: "FOR_A_MOMENT"},
 		{File: "numpy/__init__.py", Module: "numpy"},
-		{File: "tool/train.py", Module: "tool.train", Variable: "BY_THE_JOB"},
+		{File: "tool/train.py", Module: "tool.train", Variable: "BY_THE_JOB", IsInForce: true},
 		{File: "scipy/__init__.py", Module: "scipy"},
 	})
 	if got := fmt.Sprint(plan.Files); got != "[torch/__init__.py numpy/__init__.py]" {

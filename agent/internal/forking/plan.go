@@ -13,6 +13,8 @@ const askNVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
 type Load struct {
 	File     string
 	Variable string
+	// IsInForce says that the variable still has its new value when the next file is loaded.
+	IsInForce bool
 	// Module is the file's name as a module of an installed package, or "".
 	Module string
 	// IsOwn says that it belongs to neither a package, nor Python, nor the agent.
@@ -37,15 +39,15 @@ type Module struct {
 	File string `json:"file"`
 }
 
-// newPlan takes the installed packages that a fresh run has imported. It stops at the first variable that anything but
-// their imports has set, since a later import may read it. Without torch among them, it says why the job runs fresh.
+// newPlan takes the installed packages that a fresh run has imported. It stops at the first that may have read a
+// variable which anything but their imports has set. Without torch among them, it says why the job runs fresh.
 func newPlan(python Python, loads []Load) (plan *Plan, freshBecause string) {
 	plan = &Plan{Options: append([]string{}, python.Options...), Target: python.Target, variables: listVariables(loads)}
 	freshBecause = "it imports no installed torch"
 	for _, load := range loads {
 		isOwn := load.IsOwn || (load.Module != "" && topLevel(load.Module) == python.ownPackage())
 		isShared := load.Module != "" && !isOwn
-		if load.Variable != "" && !isShared {
+		if load.IsInForce && !isShared {
 			freshBecause = "it sets " + load.Variable + " before it imports torch"
 			break
 		}

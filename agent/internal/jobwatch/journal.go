@@ -115,8 +115,9 @@ func parseJournal(text string) entries {
 				e.loads = append(e.loads, forking.Load{File: path})
 			}
 			e.note(path, use{ran: true})
-		case 'n':
-			e.loads = append(e.loads, forking.Load{File: filepath.Dir(path), Variable: filepath.Base(path)})
+		case 'n', 'f': // a variable is set, and is still in force when the next code is loaded
+			load := forking.Load{File: filepath.Dir(path), Variable: filepath.Base(path), IsInForce: entry[0] == 'f'}
+			e.loads = append(e.loads, load)
 		case 'w':
 			e.note(path, use{wrote: true, generated: e.files[path] == use{}})
 		case 'c':

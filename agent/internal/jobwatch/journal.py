@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
 LETTERS.update({"missing module": "m", "missing submodule": "u", "missing variable": "e"})
 EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
-EVENTS.update({"os.putenv", "os.unsetenv"})
+EVENTS.update({"os.putenv", "os.unsetenv", "os._clearenv"})
 # Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.
 CACHE_TAG = f".{sys.implementation.cache_tag}."
 
@@ -44,6 +44,8 @@ class Journal:
     def begin(self) -> None:
         self.noted: set[str] = set()
         self.search_path: list[str] = []
+        # The variables that have changed since code was last loaded, by their entries, with the values that they had.
+        self.earlier_values: dict[str, bytes | None] = {}
         self.path = os.environ["OOMFLEET_JOURNAL"]
         self.note("s", os.path.dirname(os.__file__))
         self.note("l", os.environ.get("PWD"))  # a shell's name for the present folder keeps its links
@@ -63,7 +65,11 @@ class Journal:
             self.note("w", *args)
         elif event in {"os.putenv", "os.unsetenv"}:
             self.note_assignment(*args)
+        elif event == "os._clearenv":  # os.environ.clear() from Python 3.15 on
+            for name in list(os.environ._data):  # type: ignore[attr-defined]
+                self.note_assignment(name)
         else:
+            self.note_variables_in_force()  # the new process may import packages too
             self.note_shell_scripts(args[1] if event == "subprocess.Popen" else args)
 
     def note_open(self, name: str | bytes | int, flags: int) -> None:
@@ -75,6 +81,7 @@ class Journal:
     def note_code(self, name: str | None) -> None:
         if name is None or name.startswith("<"):
             return
+        self.note_variables_in_force()
         self.note("x", name)
         if name.endswith("/safetensors/__init__.py"):
             self.watch_safetensors()
@@ -128,14 +135,22 @@ class Journal:
 
     def note_assignment(self, name: bytes, value: bytes | None = None) -> None:
         """Notes a variable that changes, below the file whose top-level code is running."""
-        if name.startswith(b"OOMFLEET_") or os.environ._data.get(name) == value:  # type: ignore[attr-defined]
+        present = os.environ._data.get(name)  # type: ignore[attr-defined]
+        if name.startswith(b"OOMFLEET_") or present == value:
             return
         frame = sys._getframe()
         while frame.f_back and frame.f_code.co_name != "<module>":
             if frame.f_code.co_filename == "<frozen importlib._bootstrap>":  # a finder does it for the next import
                 return
             frame = frame.f_back
-        self.note("n", f"{frame.f_code.co_filename}/{os.fsdecode(name)}")
+        entry = f"{frame.f_code.co_filename}/{os.fsdecode(name)}"
+        self.note("n", entry)
+        if self.earlier_values.setdefault(entry, present) == value:  # it was set only for a moment
+            del self.earlier_values[entry]
+
+    def note_variables_in_force(self) -> None:
+        while self.earlier_values:
+            self.note("f", self.earlier_values.popitem()[0])
 
     def note(self, letter: str, name: str | bytes | int | None, dir_fd: int = -1) -> None:
         if name in (None, self.path) or isinstance(name, int):
