@@ -311,6 +311,19 @@ func TestAVariableThatIsSetForAMomentKeepsNoImportFromBeingShared(t *testing.T) 
 	}
 }
 
+// Python's tempfile tries its folder with such a file.
+func TestAFileThatAnImportHasRemovedIsNoForksWork(t *testing.T) {
+	t.Parallel()
+	inBothPlaces(t, func(t *testing.T, place func(*Config)) {
+		job := newForkScript(t, forkScript, place)
+		writeFiles(t, job.site, map[string]string{"library.py": forkLibrary + "tempfile.gettempdir()"})
+		job.recordEnds()
+		if seen := job.expect(40, "forked"); len(seen.Files.Left) > 0 || seen.Evidence.Runs != 3 {
+			t.Errorf("the fork has left %q, and took %d runs", seen.Files.Left, seen.Evidence.Runs)
+		}
+	})
+}
+
 func TestAForkSeesWhatHasChangedSinceItsInterpreterStarted(t *testing.T) {
 	t.Parallel()
 	inBothPlaces(t, func(t *testing.T, place func(*Config)) {

@@ -28,7 +28,7 @@ const maxWarm = 3
 type warmRunner struct {
 	tree *tree
 	plan *forking.Plan
-	// journal is what its imports have noted. That of each fork begins with it.
+	// journal is what its imports have noted, condensed. That of each fork begins with it.
 	journal string
 	// imported are the paths that its imports have used. In a sandbox, mounted are those that its forks have used too,
 	// since a mounted overlay goes on showing a file that has been replaced.
@@ -111,7 +111,7 @@ func (p *Prober) startWarm(ctx context.Context, r *run, plan *forking.Plan) (*wa
 	workload := r.task.Cell.Workload.Name
 	p.warm[workload] = w
 	if err = p.awaitWarmHello(ctx, t); err == nil {
-		err = w.noteImports(journal, r.sandbox, p.ownFolders())
+		err = p.noteWarmImports(w, r, journal)
 	}
 	if err != nil {
 		p.endWarm(workload)
@@ -176,17 +176,20 @@ func (p *Prober) awaitWarmHello(ctx context.Context, t *tree) error {
 	return cannotForkError("its packages cannot be imported by themselves, as the agent's log shows")
 }
 
-func (w *warmRunner) noteImports(journal jobwatch.Journal, box *sandboxedRun, ignored []string) (err error) {
-	if w.journal, err = journal.Read(); err != nil {
+func (p *Prober) noteWarmImports(w *warmRunner, r *run, journal jobwatch.Journal) (err error) {
+	outside := func(text string) string { return text }
+	if box := r.sandbox; box != nil {
+		outside = box.Outside
+		w.folders = box.ListNamedFolders(box.dir)
+	}
+	imports := jobwatch.Run{Journal: journal, Place: p.placeOf(r.task.Cell.Workload), Ignored: p.ownFolders()}
+	if w.journal, err = p.files.Condense(imports, outside); err != nil {
 		return err
 	}
-	if box != nil {
-		w.folders = box.ListNamedFolders(box.dir)
-		if err := journal.RenamePaths(box.Outside); err != nil {
-			return err
-		}
+	if err := journal.RenamePaths(outside); err != nil {
+		return err
 	}
-	return w.imported.Add(journal, nil, ignored)
+	return w.imported.Add(journal, nil, imports.Ignored)
 }
 
 // noteRun returns errStaleFork if the run's imports may be older than its manifest says.
@@ -218,7 +221,7 @@ func listNamedPaths(command *runner.Command) (paths []string) {
 
 // executeBeside runs one of the agent's own commands in the sandbox of a forked run, and returns its output.
 func (r *run) executeBeside(ctx context.Context, words []string, input []byte) ([]byte, error) {
-	command := &runner.Command{Args: words, Dir: ".", Input: r.journal + ".in", Output: r.journal + ".out"}
+	command := &runner.Command{Args: words, Input: r.journal + ".in", Output: r.journal + ".out"}
 	if err := os.WriteFile(command.Input, input, 0o600); err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ func ServeLeftovers(in io.Reader, out io.Writer) error {
 	asked.Run.Journal.isRealFolder = func(path string) bool {
 		return stampOf(asked.RealRoot + sandbox.OriginalPath(path)).mode.IsDir()
 	}
-	c, err := new(Reader).newCollector(asked.Run)
+	c, err := new(Reader).readRun(asked.Run)
 	if err != nil {
 		return err
 	}

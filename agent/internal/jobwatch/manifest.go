@@ -70,24 +70,30 @@ type collector struct {
 	outputs proto.Parts
 }
 
-// newCollector reads the journal of a run that has ended, and finds the paths that its command names.
-func (r *Reader) newCollector(run Run) (*collector, error) {
-	text, err := run.Journal.Read()
-	if err != nil {
-		return nil, err
-	}
+// newCollector takes the text of a run's journal.
+func (r *Reader) newCollector(run Run, text string) *collector {
 	noted := parseJournal(text)
 	noted.searchPath = slices.DeleteFunc(noted.searchPath, func(path string) bool { return isIn(path, run.Ignored...) })
 	if run.Place.SearchPath == nil {
 		run.Place.SearchPath = noted.searchPath
 	}
-	c := &collector{
+	return &collector{
 		Run: run, reader: r, packages: r.newPackages(run.Place), namer: run.Place.namer(), noted: noted,
 		used:    Usage{LeftOut: map[string]string{}, SearchPath: noted.searchPath},
 		sources: map[proto.Part][]string{}, outputs: proto.Parts{},
 	}
+}
+
+// readRun reads the journal of a run that has ended, and finds the paths that its command names.
+func (r *Reader) readRun(run Run) (*collector, error) {
+	text, err := run.Journal.Read()
+	if err != nil {
+		return nil, err
+	}
+	c := r.newCollector(run, text)
 	c.shellTexts = []string{strings.Join(run.Words, " ")}
-	c.readCommand(append(splitWords(strings.Join(run.Words, " ")), noted.scripts...), []string{run.Place.Folder})
+	words := append(splitWords(strings.Join(run.Words, " ")), c.noted.scripts...)
+	c.readCommand(words, []string{run.Place.Folder})
 	c.noteTestedWeights()
 	c.followRoutes()
 	return c, nil
@@ -95,7 +101,7 @@ func (r *Reader) newCollector(run Run) (*collector, error) {
 
 // Manifest returns what a run that has ended has used. If its place has no search path, the run's own is taken.
 func (r *Reader) Manifest(run Run) (Usage, error) {
-	c, err := r.newCollector(run)
+	c, err := r.readRun(run)
 	if err != nil {
 		return Usage{}, err
 	}
