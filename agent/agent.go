@@ -122,6 +122,8 @@ type Deps struct {
 	Neighbours Neighbours
 	// Baseline, if not nil, measures the baseline that the agent announces and adds to its results.
 	Baseline BaselineMeter
+	// HearComparison, if not nil, gets what other agents have found of their forks. It must not block.
+	HearComparison func(proto.ForkComparison)
 	// Siblings is the same for all agents of one process. It may be nil for an agent that has a process to itself.
 	Siblings *Siblings
 }

@@ -56,6 +56,9 @@ const drainLimit = 10 * time.Minute
 func (a *Agent) heard(id proto.AgentID, c proto.Control) {
 	a.jobs.hear(c)
 	a.orders.hear(id, c)
+	if c.Fork != nil && a.deps.HearComparison != nil {
+		a.deps.HearComparison(*c.Fork)
+	}
 	if run := a.running.Load(); run != nil && c.Stops(run.task) {
 		run.end(errCancelled)
 		a.log.Info("stopping the run, its task was cancelled", "task", run.task.ID)

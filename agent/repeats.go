@@ -26,10 +26,17 @@ func (a *Agent) observeWithRepeats(
 	spent := costOf(first)
 	trial := a.leftovers.Begin(task, copyID, run)
 	isEdited := wasEditedUnder(first)
+	made := first.Repeat
 	for !isEdited && trial.NeedsRun() {
-		a.log.Info("repeating a recording that has left files", "task", task.ID, "cell", trial.Task.CellID)
-		again, err := a.observe(ctx, trial.Task, on)
-		spent = spent.plus(costOf(again))
+		var again probe.Observation
+		if made != nil && trial.Task.ID == task.ID {
+			again = *made
+		} else {
+			a.log.Info("repeating a recording that has left files", "task", task.ID, "cell", trial.Task.CellID)
+			again, err = a.observe(ctx, trial.Task, on)
+			spent = spent.plus(costOf(again))
+		}
+		made = nil
 		later, verdict := a.describeRun(trial.Task, on, again)
 		if err != nil || verdict == proto.VerdictElsewhere { // the task comes again, and the trial goes on then
 			return spent.chargeTo(again), err
@@ -45,6 +52,7 @@ func (a *Agent) observeWithRepeats(
 	if isEdited {
 		a.leftovers.Abandon(task)
 	}
+	seen.Evidence.Fork = first.Evidence.Fork
 	habits := &seen.Evidence.Habits
 	culprits, removed := a.leftovers.End(task, run)
 	*habits = habits.WithFilesOf(proto.Habits{Leftovers: culprits, Removed: removed})

@@ -51,6 +51,41 @@ func TestARecordingThatLeavesFilesIsRepeatedAndReportsItsHighestRun(t *testing.T
 	}
 }
 
+func TestARepeatThatTheProberHasMadeIsNotMadeAgain(t *testing.T) {
+	for later, want := range map[proto.Bytes]struct{ calls, leftovers int }{
+		2 * proto.GiB: {1, 0},
+		3 * proto.GiB: {7, 1},
+	} {
+		inFleet(t, func(f *fleet) {
+			f.card.run = func(_ context.Context, task proto.Task) (probe.Observation, error) {
+				again := passed(task)
+				again.Evidence.Meters.PeakAllocated = &later
+				if len(f.ran()) > 1 {
+					return again, nil
+				}
+				first := passed(task)
+				first.Files.Left = []string{"out"}
+				first.Repeat, first.Evidence.Runs = &again, 2
+				first.Evidence.Fork = &proto.ForkComparison{Group: "group"}
+				return first, nil
+			}
+			a := f.start(f.deps())
+			task := f.task(1, proto.TaskRecord)
+			task.Cell.Workload = proto.Workload{Name: "job"}.WithCommand("python job.py")
+			task.CellID = task.Cell.ID()
+			f.publish(task)
+			e := f.report().Evidence
+			if len(f.ran()) != want.calls || e.Runs != want.calls+1 || len(e.Habits.Leftovers) != want.leftovers {
+				t.Errorf("%d calls of the prober count as %d runs, and give %+v", len(f.ran()), e.Runs, e.Habits)
+			}
+			if *e.Meters.PeakAllocated != later || e.Fork == nil {
+				t.Errorf("the result has the peak %s and the comparison %v", e.Meters.PeakAllocated, e.Fork)
+			}
+			a.stop()
+		})
+	}
+}
+
 func TestAnEditDuringARecordingIsNotTakenForALeftover(t *testing.T) {
 	const script = proto.Part("file job.py")
 	for _, editedRun := range []int{1, 2} {

@@ -14,6 +14,7 @@ import (
 func (c *Coordinator) admitRun(ctx context.Context, result proto.Result) (proto.Result, error) {
 	logged := result
 	logged.Evidence.Manifest = nil
+	logged.Evidence.Fork = nil
 	logged.Evidence.Copy = ""
 	for {
 		view := c.registry.View()

@@ -29,6 +29,8 @@ type Control struct {
 	ForgetJobs []JobID    `json:"forget_jobs,omitempty"`
 	// Look, unless it is 0, asks the agents to look at these files at once, and to announce this number then.
 	Look int64 `json:"look,omitempty"`
+	// Fork is a comparison that an agent of the pool has reported. It is said only once, since it only saves a run.
+	Fork *ForkComparison `json:"fork,omitempty"`
 }
 
 // DirectRun asks each of some agents to run a task once, before any task from the work queue.

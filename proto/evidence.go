@@ -107,6 +107,8 @@ type Evidence struct {
 	// FreshBecause is one clause, of at most MaxFreshBecauseBytes, on why the job's runs cannot be forked from a warm
 	// interpreter. It is empty for a forked job, a built-in workload, and a run that was fresh only to be compared.
 	FreshBecause string `json:"fresh_because,omitempty"`
+	// Fork is set in the recording of an end of a shared Span. It does not go into the raft log.
+	Fork *ForkComparison `json:"fork,omitempty"`
 	// Trace is the uploaded trace, TraceTruncated whether its start was lost.
 	Trace          *TraceRef `json:"trace,omitempty"`
 	TraceTruncated bool      `json:"trace_truncated,omitempty"`

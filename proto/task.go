@@ -62,6 +62,8 @@ type Task struct {
 	// Span runs from the smallest to the largest of the cells that are being measured, and differ from this one only
 	// in size. An agent may record those two in order to fork its runs. It is not stored either.
 	Span Domain `json:"span,omitzero"`
+	// IsShared says that the pool has other agents, which may have got an end of the Span. It is not stored either.
+	IsShared bool `json:"is_shared,omitempty"`
 }
 
 // Pool is the queue that this task belongs to.

@@ -39,6 +39,9 @@ func (p *Prober) runForkedOrFresh(ctx context.Context, task proto.Task) (observe
 	}
 	runs := taskRuns{prober: p, start: start, group: start.GroupOf(task.Cell)}
 	seen, err := runs.run(ctx, task)
+	if err == nil && forking.IsSharedEnd(task) {
+		runs.compareForOthers(ctx, task, &seen)
+	}
 	seen.Evidence.Seconds = runs.seconds
 	return seen, err
 }
@@ -76,14 +79,8 @@ func (r *taskRuns) run(ctx context.Context, task proto.Task) (observed, error) {
 	}
 	// Any other failure may be the fork's own.
 	hasFailed := hasForked && err == nil
-	if reason, isLasting := errors.AsType[cannotForkError](err); isLasting {
-		r.group.FreshBecause = string(reason)
-		r.prober.cfg.Log.Info("a job's runs are no longer forked", "task", task.ID, "why", reason)
-	} else if err != nil {
-		r.prober.cfg.Log.Info("a forked run does not count", "task", task.ID, "why", err)
-	}
 	if hasFailed || err != nil {
-		r.prober.endWarm(task.Cell.Workload.Name)
+		r.giveUpFork(task, err)
 	}
 	seen, err = r.runFresh(ctx, task)
 	if err == nil && hasFailed && seen.describe().HasPassed() {
@@ -93,12 +90,38 @@ func (r *taskRuns) run(ctx context.Context, task proto.Task) (observed, error) {
 	return seen, err
 }
 
+// giveUpFork ends the warm interpreter after a fork has failed. err is nil if only its job has.
+func (r *taskRuns) giveUpFork(task proto.Task, err error) {
+	if reason, isLasting := errors.AsType[cannotForkError](err); isLasting {
+		r.group.FreshBecause = string(reason)
+		r.prober.cfg.Log.Info("a job's runs are no longer forked", "task", task.ID, "why", reason)
+	} else if err != nil {
+		r.prober.cfg.Log.Info("a forked run does not count", "task", task.ID, "why", err)
+	}
+	r.prober.endWarm(task.Cell.Workload.Name)
+}
+
+// addEnds gives the group the ends that a task lacks, from other agents or else from recordings of its own.
+func (r *taskRuns) addEnds(ctx context.Context, task proto.Task) error {
+	lacking := r.group.ListExtraRecordings(task, r.prober.cfg.Sandbox != nil)
+	if own := r.group.FindOwn(); own != nil && task.IsShared && len(lacking) > 0 {
+		var err error
+		if lacking, err = r.adoptEnds(ctx, own, lacking); err != nil {
+			return err
+		}
+	}
+	for _, recording := range lacking {
+		if _, err := r.runFresh(ctx, recording); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // tryFork forks a task if it lies between two fresh runs, and forks have equalled those.
 func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed, hasForked bool, err error) {
-	for _, recording := range r.group.ListExtraRecordings(task) {
-		if _, err := r.runFresh(ctx, recording); err != nil {
-			return seen, false, err
-		}
+	if err := r.addEnds(ctx, task); err != nil {
+		return seen, false, err
 	}
 	ends := r.group.FindEnds(task)
 	if ends == nil {

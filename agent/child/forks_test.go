@@ -41,6 +41,7 @@ type forkJob struct {
 	env          map[string]string
 	fence        proto.Fence
 	span         proto.Domain
+	isShared     bool
 }
 
 func newForkJob(t *testing.T, command string, files map[string]string, changes ...func(*Config)) forkJob {
@@ -83,7 +84,7 @@ func (job forkJob) run(length int, quota proto.Bytes) probe.Observation {
 	task.Cell.Workload.Params = map[string]string{proto.ParamCommand: job.cfg.Commands["job"].Words.String()}
 	task.Cell.SeqLen, task.Cell.Env, task.Quota = length, job.env, quota
 	task.Fence += job.fence
-	task.Span = job.span
+	task.Span, task.IsShared = job.span, job.isShared
 	if quota == 0 {
 		task.Kind = proto.TaskRecord
 	}
@@ -153,15 +154,20 @@ func TestSizesBetweenTwoComparedRunsAreForked(t *testing.T) {
 	})
 }
 
-func TestAnAgentRecordsTheEndThatAnotherHasGot(t *testing.T) {
-	t.Parallel()
+// spanOfEnds is that of recordEnds.
+func spanOfEnds() proto.Domain {
 	batch := taskOf("job").Cell.Batch
+	return proto.Domain{SeqLen: proto.Range{20, 80}, Batch: proto.Range{batch, batch}}
+}
+
+func TestAnAgentRecordsTheEndsThatItLacks(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		fresh []int
 		runs  int
 	}{{[]int{20}, 4}, {[]int{50}, 5}, {[]int{20, 80}, 3}} {
 		job := newForkScript(t, forkScript)
-		job.span = proto.Domain{SeqLen: proto.Range{20, 80}, Batch: proto.Range{batch, batch}}
+		job.span = spanOfEnds()
 		for _, length := range c.fresh {
 			if runs := job.expect(length, "fresh").Evidence.Runs; runs != 1 {
 				t.Errorf("the fresh recording of length %d takes %d runs", length, runs)
@@ -173,6 +179,20 @@ func TestAnAgentRecordsTheEndThatAnotherHasGot(t *testing.T) {
 		if runs := job.expect(70, "forked").Evidence.Runs; runs != 1 {
 			t.Errorf("after the lengths %v, the second fork takes %d runs", c.fresh, runs)
 		}
+	}
+}
+
+func TestARepeatInASandboxCostsNoSecondWarmInterpreter(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, forkScript, inSandbox)
+	job.span = spanOfEnds()
+	job.expect(20, "fresh")
+	job.expect(20, "forked")
+	first := job.warm["job"]
+	job.expect(80, "forked")
+	job.expect(40, "forked")
+	if job.warm["job"] != first || job.runs != 6 {
+		t.Errorf("the warm interpreter was started again, or it took %d runs", job.runs)
 	}
 }
 

@@ -51,6 +51,8 @@ type Prober struct {
 	memories map[string]*jobMemory
 	// warm has their warm interpreters, by the same names.
 	warm map[string]*warmRunner
+	// heard needs no busy.
+	heard heardComparisons
 	// weakerSandbox and namedFolders are what has been logged, so that it is not logged again.
 	weakerSandbox string
 	namedFolders  map[scratch.Folder]bool
@@ -81,6 +83,7 @@ func New(cfg Config) (*Prober, error) {
 	}
 	p := &Prober{cfg: cfg, shared: shared, busy: make(chan struct{}, 1),
 		memories: map[string]*jobMemory{}, warm: map[string]*warmRunner{}, namedFolders: map[scratch.Folder]bool{}}
+	p.heard.arrived = make(chan struct{}, 1)
 	if err := p.checkSandbox(); err != nil {
 		return nil, err
 	}

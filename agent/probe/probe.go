@@ -72,6 +72,8 @@ type Observation struct {
 	LeftOut map[string]string
 	// Files is what a command or a function has found of earlier runs, and left for the next.
 	Files leftover.Files
+	// Repeat is the run that came next, if the prober has recorded the task again by itself. Evidence counts both.
+	Repeat *Observation
 }
 
 // On is what the run really ran on, where d is what its prober does.

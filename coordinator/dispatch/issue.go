@@ -56,11 +56,7 @@ func (t *Term) Refill(ctx context.Context) error {
 // not in the queue is published again by the audit when there is room.
 func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
 	tasks = t.windows.leftovers.addTo(tasks...)
-	for i, task := range tasks {
-		if task.Cell.Workload.IsUsersOwn() {
-			tasks[i].Span = t.windows.spans.find(task, t.agents.Load().byPool[task.Pool()])
-		}
-	}
+	t.addSpans(ctx, tasks)
 	for singly := 0; len(tasks) > 0; {
 		n := min(batch, len(tasks))
 		if n <= fewTasks || singly > 0 {

@@ -2,13 +2,15 @@ package dispatch
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // An agent forks a user's job only between two sizes at which it has compared a fork with a fresh run. Where several
-// agents share a sweep, each gets at most one of its ends. So tasks name both, and an agent records the other itself.
+// agents share a sweep, each gets at most one of its ends. So tasks name both, and say whether to expect the other's
+// comparison from another agent.
 
 // spans has one for each set of cells that differ only in their size, for as long as any of them lacks its result.
 type spans map[registry.Key]*span
@@ -17,6 +19,8 @@ type spans map[registry.Key]*span
 type span struct {
 	smallest, largest proto.Cell
 	cells, waiting    int
+	// isPublished says that one of its tasks has been.
+	isPublished bool
 }
 
 func keyWithoutSize(origin proto.Origin, cell proto.Cell) registry.Key {
@@ -58,6 +62,35 @@ func (all spans) note(before, after *registry.Record) {
 	if compareTokens(r.Cell, s.largest) > 0 {
 		s.largest = r.Cell
 	}
+}
+
+// addSpans sets Span and IsShared in the tasks of users' jobs.
+func (t *Term) addSpans(ctx context.Context, tasks []proto.Task) {
+	// A sweep is often submitted right after its agents have started, and its first tasks decide which of them compare.
+	if t.windows.spans.markPublished(tasks) {
+		t.auditAgents(ctx)
+	}
+	for i, task := range tasks {
+		if task.Cell.Workload.IsUsersOwn() {
+			agents := t.agents.Load().byPool[task.Pool()]
+			tasks[i].Span = t.windows.spans.find(task, agents)
+			tasks[i].IsShared = agents > 1 && tasks[i].Span != proto.Domain{}
+		}
+	}
+}
+
+// markPublished reports whether one of some tasks is the first of its span.
+func (all spans) markPublished(tasks []proto.Task) (hasFirst bool) {
+	for _, task := range tasks {
+		if !task.Cell.Workload.IsUsersOwn() {
+			continue
+		}
+		if s := all[keyWithoutSize(task.Origin, task.Cell)]; s != nil && !s.isPublished {
+			s.isPublished = true
+			hasFirst = true
+		}
+	}
+	return hasFirst
 }
 
 // find returns the Span of a task whose pool has so many agents. It is zero unless there are more cells than agents,

@@ -3,7 +3,8 @@
 //
 // A job begins with fresh runs. Once a size lies between two of those, both are repeated in forks. If these equal the
 // fresh runs, all sizes between the two are forked. The coordinator hands out a sweep's smallest and largest cell
-// first, so an agent mostly needs no other fresh runs. It records one that another agent has got by itself.
+// first, so an agent mostly needs no other fresh runs. Where another agent has got one of them, it adopts that
+// agent's comparison, or else records that cell too.
 //
 // Start reading at Group.FindEnds, then Plan.
 package forking
@@ -54,7 +55,7 @@ func (s *Start) GroupOf(cell proto.Cell) *Group {
 	family := fmt.Sprint(cell.Workload.WithJobVersion(""), cell.Driver, cell.ChunkSize, cell.QuotaKind)
 	key := family + proto.EnvString(cell.Env)
 	if s.groups[key] == nil {
-		s.groups[key] = &Group{start: s, family: family}
+		s.groups[key] = &Group{start: s, key: key, family: family}
 	}
 	return s.groups[key]
 }
@@ -68,6 +69,7 @@ type Group struct {
 	StaleForks int
 
 	start *Start
+	key   string
 	// family is the same for groups that differ only in their variables.
 	family           string
 	references       []*Reference
@@ -80,6 +82,16 @@ type Reference struct {
 	Run  Run
 	// IsConfirmed says that a fork has equalled it.
 	IsConfirmed bool
+	// isAdopted says that another agent has made both runs. Of Run, only the allocations are known then.
+	isAdopted bool
+}
+
+// isLike reports whether a new fresh run equals the reference. noise is as for FindDifference.
+func (r *Reference) isLike(run Run, noise proto.Bytes) bool {
+	if r.isAdopted {
+		return r.Run.Allocations == run.Allocations
+	}
+	return FindDifference(r.Run, run, noise) == ""
 }
 
 // IsRepeatedBy reports whether a task asks for the same recording again.
@@ -121,7 +133,7 @@ func (g *Group) AddFresh(task proto.Task, run Run, loads []Load, noise proto.Byt
 	}
 	known := g.findReference(task.Cell)
 	if known != nil && known.IsConfirmed && known.IsRepeatedBy(task) {
-		if FindDifference(known.Run, run, noise) == "" {
+		if known.isLike(run, noise) {
 			known.Task = task
 			return ""
 		}
@@ -168,13 +180,15 @@ func (g *Group) FindEnds(task proto.Task) []*Reference {
 // change, which a warm interpreter might hide.
 func (g *Group) measuresAgain(task proto.Task) bool {
 	own := g.findReference(task.Cell)
-	return own != nil && own.IsRepeatedBy(task) && (own.Task.ID != task.ID || own.Task.Fence != task.Fence)
+	return own != nil && own.IsRepeatedBy(task) && own.Task.Fence != task.Fence
 }
 
 // ListExtraRecordings returns those that would give a task ends, although nobody has asked this agent for them. They
-// are returned only once.
-func (g *Group) ListExtraRecordings(task proto.Task) []proto.Task {
-	if g.hasRecordedExtra || g.FreshBecause != "" || g.measuresAgain(task) || g.FindEnds(task) != nil {
+// are returned only once. If a fresh run would end the warm interpreter, an agent that works alone gets them before its
+// first fork, even where that only repeats a fresh run and needs no other end.
+func (g *Group) ListExtraRecordings(task proto.Task, endsWarm bool) []proto.Task {
+	canWait := !endsWarm || g.start.isPlanFixed || task.IsShared
+	if g.hasRecordedExtra || g.FreshBecause != "" || g.measuresAgain(task) || (canWait && g.FindEnds(task) != nil) {
 		return nil
 	}
 	ends := g.borrowEnds(task)
@@ -210,9 +224,7 @@ func (g *Group) listLackingEnds(task proto.Task) (lacking []proto.Task) {
 	if len(g.references) == 0 || !task.Span.Contains(task.Cell.SeqLen, task.Cell.Batch) {
 		return nil
 	}
-	for i := range task.Span.SeqLen {
-		end := task
-		end.Cell.SeqLen, end.Cell.Batch = task.Span.SeqLen[i], task.Span.Batch[i]
+	for _, end := range listEnds(task) {
 		if g.findReference(end.Cell) != nil {
 			continue
 		}
@@ -221,7 +233,17 @@ func (g *Group) listLackingEnds(task proto.Task) (lacking []proto.Task) {
 		}
 		lacking = append(lacking, end)
 	}
-	return slices.CompactFunc(lacking, func(a, b proto.Task) bool { return isSameSize(a.Cell, b.Cell) })
+	return lacking
+}
+
+// listEnds returns a task at the smallest and at the largest size of its span.
+func listEnds(task proto.Task) (ends []proto.Task) {
+	for i := range task.Span.SeqLen {
+		end := task
+		end.Cell.SeqLen, end.Cell.Batch = task.Span.SeqLen[i], task.Span.Batch[i]
+		ends = append(ends, end)
+	}
+	return slices.CompactFunc(ends, func(a, b proto.Task) bool { return isSameSize(a.Cell, b.Cell) })
 }
 
 // chooseEnd prefers a reference that is confirmed already, and else the one that vouches for the most sizes.

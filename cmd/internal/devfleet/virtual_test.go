@@ -62,3 +62,36 @@ func TestSweepOnAVirtualRTX5090(t *testing.T) {
 		t.Errorf("exit code %d with %+v, want one certified cell", code, report.Counts)
 	}
 }
+
+func TestTwoAgentsShareTheirComparisonsOfForks(t *testing.T) {
+	folder := t.TempDir()
+	for name, text := range map[string]string{
+		"job.py": "import sys, torch\nheld = torch.ones(int(sys.argv[1]) << 20, dtype=torch.uint8, device='cuda')\n",
+		"matrix.yaml": `{apiVersion: oomfleet/v1, name: job, workload: {command: job}, ` +
+			`axes: {seq_len: [100, 200, 300, 400]}, search: {checks: 0}}`,
+	} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	data := t.TempDir()
+	s := command(t, binary(t), nil, "dev", "--agent", "virtual", "--gpu", "RTX 5090", "--agents", "2",
+		"--python", torchtest.CUDAPython(t), "--command", "job=python "+folder+"/job.py {seq_len}",
+		"--submit", folder+"/matrix.yaml", "--data-dir", data, "--json")
+	report := decode[sweepStatus](t, s.out).Report
+	if s.code != 0 || report.Counts.Certified != 4 || report.FreshBecause != "" {
+		t.Fatalf("exit code %d with %+v, fresh because %q\n%s", s.code, report.Counts, report.FreshBecause, s.errors)
+	}
+	// On a busy machine, the agent that is done first may give up waiting for the other.
+	var logs string
+	for _, name := range []string{"agent-0.log", "agent-1.log"} {
+		text, err := os.ReadFile(filepath.Join(data, "logs", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		logs += string(text)
+	}
+	if !strings.Contains(logs, "adopted=true") {
+		t.Errorf("no agent has adopted the other's comparison:\n%s", logs)
+	}
+}

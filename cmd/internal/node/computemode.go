@@ -17,7 +17,7 @@ import (
 func proberDeps(prober *child.Prober, cfg child.Config) agent.Deps {
 	checked := modeCheckedProber{Prober: prober, onlyWhenIdle: cfg.Shared}
 	checked.card, _ = cfg.Meter.(*gpu.Card)
-	deps := agent.Deps{Prober: checked, Baseline: prober}
+	deps := agent.Deps{Prober: checked, Baseline: prober, HearComparison: prober.HearComparison}
 	if cfg.Shared {
 		deps.Neighbours = checked
 	}

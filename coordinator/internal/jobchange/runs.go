@@ -15,3 +15,14 @@ func UsableRuns(sent int) int {
 
 // UsableReason returns what may be stored of an agent's reason for fresh runs.
 func UsableReason(sent string) string { return usableText(sent, proto.MaxFreshBecauseBytes) }
+
+// maxComparisonBytes is far more than the three digests of a comparison take.
+const maxComparisonBytes = 256
+
+// UsableComparison returns nil for a comparison that is too large to be passed on to all agents.
+func UsableComparison(sent *proto.ForkComparison) *proto.ForkComparison {
+	if sent == nil || len(sent.Group)+len(sent.Job)+len(sent.Allocations) > maxComparisonBytes {
+		return nil
+	}
+	return sent
+}

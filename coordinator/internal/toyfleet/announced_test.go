@@ -50,6 +50,26 @@ func TestProgressCountsTheCheckRunsThatASweepRepeats(t *testing.T) {
 	}
 }
 
+func TestAComparisonOfForksIsNotStored(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Fork = &proto.ForkComparison{Group: "a"} }
+	results := 0
+	r.AfterCommand = func(command registry.Command, _ registry.View) {
+		if command.TakeResult == nil {
+			return
+		}
+		results++
+		if comparison := command.TakeResult.Result.Evidence.Fork; comparison != nil {
+			t.Errorf("the log has %+v, which the last release cannot apply", comparison)
+		}
+	}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 50]", Search: onlyRecordings})
+	if results == 0 {
+		t.Error("no result was stored")
+	}
+}
+
 func TestEveryRunIsCountedInItsSweep(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)

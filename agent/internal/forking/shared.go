@@ -1,0 +1,77 @@
+package forking
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Where agents share a sweep, two of them get its ends. Each compares a fork there at once, and reports that with its
+// result. The others adopt such an end if they run the same job from the same imports, and have a fork of their own
+// that has equalled a fresh run. Otherwise they record it by themselves.
+
+// IsSharedEnd reports whether other agents may wait for the comparison at a task's size.
+func IsSharedEnd(task proto.Task) bool {
+	isOwnSize := func(end proto.Task) bool { return isSameSize(end.Cell, task.Cell) }
+	return task.IsShared && task.Kind == proto.TaskRecord && slices.ContainsFunc(listEnds(task), isOwnSize)
+}
+
+// FindUnconfirmed returns the reference at a task's size if a fork has yet to be compared with it, or else nil.
+func (g *Group) FindUnconfirmed(task proto.Task) *Reference {
+	own := g.findReference(task.Cell)
+	if g.FreshBecause != "" || own == nil || own.IsConfirmed {
+		return nil
+	}
+	return own
+}
+
+// FindOwn returns a reference that this agent has run itself, and if possible a confirmed one. It is nil for none.
+func (g *Group) FindOwn() *Reference {
+	own := lists.Keep(g.references, func(r *Reference) bool { return !r.isAdopted })
+	if len(own) == 0 {
+		return nil
+	}
+	return chooseEnd(own, slices.MinFunc)
+}
+
+// NameComparison returns the fields of a comparison that say which cell it is about.
+func (g *Group) NameComparison(cell proto.Cell) proto.ForkComparison {
+	return proto.ForkComparison{Group: proto.ShortDigest([]byte(g.key)), SeqLen: cell.SeqLen, Batch: cell.Batch}
+}
+
+// DescribeComparison returns what other agents may know of a size.
+func (g *Group) DescribeComparison(cell proto.Cell) proto.ForkComparison {
+	comparison := g.NameComparison(cell)
+	own := g.findReference(cell)
+	isCompared := own != nil && own.IsConfirmed && !own.isAdopted
+	if isCompared && g.FreshBecause == "" {
+		comparison.Job = g.digestJob(own)
+		comparison.Allocations = own.Run.Allocations
+	}
+	return comparison
+}
+
+// Adopt takes another agent's comparison in the place of a recording of an end, and reports whether it could.
+func (g *Group) Adopt(end proto.Task, heard proto.ForkComparison) bool {
+	own := g.FindOwn()
+	if own == nil || !own.IsConfirmed || heard.Job != g.digestJob(own) {
+		return false
+	}
+	adopted := &Reference{Task: end, Run: Run{Allocations: heard.Allocations}, IsConfirmed: true, isAdopted: true}
+	g.references = append(g.references, adopted)
+	return true
+}
+
+// digestJob takes a confirmed reference. It leaves out the order of the imports, which varies with that of sets.
+func (g *Group) digestJob(own *Reference) string {
+	var parts proto.Parts
+	if manifest := own.Run.Evidence.Manifest; manifest != nil {
+		parts = manifest.Parts
+	}
+	modules := lists.Map(g.start.Plan().Modules, func(m Module) string { return m.Name })
+	slices.Sort(modules)
+	text, _ := json.Marshal([]any{parts, modules}) // strings always encode
+	return proto.ShortDigest(text)
+}
