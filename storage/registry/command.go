@@ -37,6 +37,8 @@ type Command struct {
 	CarryRuns bool `json:"carry_runs,omitempty"`
 	// CarrySpread asks for a rule of version 12: those runs include the two that show how much the job has varied.
 	CarrySpread bool `json:"carry_spread,omitempty"`
+	// KeepLate asks for a rule of version 14: a measurement that comes back in force still has its late results.
+	KeepLate bool `json:"keep_late,omitempty"`
 }
 
 // CommandVersion is the first version of commands. Every build applies it.

@@ -69,8 +69,12 @@ func TestPrepareRequestsTodaysRulesWhateverMembersHaveAnnounced(t *testing.T) {
 			v.History = map[GroupKey][]*CoefficientSet{full: make([]*CoefficientSet, HistoryLimit)}
 			before := toJSON(c.given)
 			got, err := v.Prepare(c.given)
-			if err != nil || toJSON(got) != toJSON(c.want) {
-				t.Errorf("under format %d, got %s (%v), want %s", format, toJSON(got), err, toJSON(c.want))
+			want := c.want
+			if want.CarryRuns && format >= 14 { // only this rule is too new for the last release
+				want.KeepLate, want.Version = true, 14
+			}
+			if err != nil || toJSON(got) != toJSON(want) {
+				t.Errorf("under format %d, got %s (%v), want %s", format, toJSON(got), err, toJSON(want))
 			}
 			if toJSON(c.given) != before {
 				t.Errorf("the caller's command %s was changed", before)

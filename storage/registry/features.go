@@ -77,4 +77,10 @@ var features = []feature{
 		drop:      func(c *Command) { edit(&c.TakeResult).Result.Evidence.FreshBecause = "" },
 		inRun:     func(r *Run) bool { return r.FreshBecause != "" },
 	},
+	{
+		name: "late results of a measurement that comes back", format: 14,
+		request:   func(c *Command, _ View) { c.KeepLate = c.MayLoseRuns() },
+		inCommand: func(c Command) bool { return c.KeepLate },
+		drop:      func(c *Command) { c.KeepLate = false },
+	},
 }

@@ -24,8 +24,8 @@ type Machine struct {
 	v View
 	// owned points to those of its maps that no other view shares.
 	owned []any
-	// carriesRuns is the CarryRuns of the command that is being applied.
-	carriesRuns bool
+	// carriesRuns and keepsLate are the CarryRuns and KeepLate of the command that is being applied.
+	carriesRuns, keepsLate bool
 }
 
 // New returns an empty machine at index 0.
@@ -64,7 +64,7 @@ func (m *Machine) Apply(index uint64, at time.Time, cmd Command) Reply {
 		return Reply{Index: index, Refused: err.Error()}
 	}
 	before := m.v.Records
-	m.carriesRuns = cmd.CarryRuns
+	m.carriesRuns, m.keepsLate = cmd.CarryRuns, cmd.KeepLate
 	reply := cmd.operations()[0](m)
 	if cmd.CarryRuns {
 		m.carryRunsLocked(before, cmd.CarrySpread)

@@ -102,6 +102,9 @@ func (m *Machine) resumeLocked(record, old *Record) {
 		r.Variation = old.Variation
 		r.Carried = old.Carried
 		r.BorrowedAt = old.BorrowedAt
+		if m.keepsLate {
+			r.Lateness = old.Lateness
+		}
 		r.Settled = new(*old.Settled)
 		r.Settled.Index, r.Settled.Revision = m.v.AppliedIndex, m.revisionLocked(r.Key)
 	})

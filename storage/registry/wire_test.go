@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,13 +50,13 @@ func TestWireCommands(t *testing.T) {
 	all := reflect.ValueOf(full)
 	var documents []wiretest.Document
 	for i := range all.NumField() {
-		if name := all.Type().Field(i).Name; slices.Contains([]string{"Version", "CarryRuns", "CarrySpread"}, name) {
+		if all.Field(i).Kind() != reflect.Pointer { // the version, or a rule
 			continue
 		}
 		var c registry.Command
 		reflect.ValueOf(&c).Elem().Field(i).Set(all.Field(i))
 		c.CarryRuns = c.MayLoseRuns()
-		c.CarrySpread = c.CarryRuns
+		c.CarrySpread, c.KeepLate = c.CarryRuns, c.CarryRuns
 		c.Version = c.Needs()
 		text, err := registry.EncodeCommand(c)
 		if err != nil {
