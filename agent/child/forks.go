@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/internal/forking"
@@ -123,26 +124,33 @@ func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed,
 	if err := r.addEnds(ctx, task); err != nil {
 		return seen, false, err
 	}
-	ends := r.group.FindEnds(task)
-	if ends == nil {
-		return seen, false, nil
-	}
-	for _, end := range ends {
-		if end.IsConfirmed {
-			continue
+	for { // one comparison can narrow the plan, which undoes the other
+		ends := r.group.FindEnds(task)
+		if ends == nil {
+			return seen, hasForked, nil
 		}
-		forked, err := r.confirm(ctx, end)
+		at := slices.IndexFunc(ends, func(end *forking.Reference) bool { return !end.IsConfirmed })
+		if at < 0 {
+			break
+		}
+		forked, err := r.confirm(ctx, ends[at])
 		if err != nil {
 			return seen, false, err
 		}
-		if end.IsRepeatedBy(task) {
+		if ends[at].IsRepeatedBy(task) {
 			seen, hasForked = forked, true
 		}
 	}
-	if !hasForked {
-		seen, err = r.runForked(ctx, task)
+	if hasForked {
+		return seen, true, nil
 	}
-	return seen, true, err
+	if seen, err = r.runForked(ctx, task); err != nil {
+		return seen, true, err
+	}
+	if why := r.group.FindDeparture(task.Cell, seen.describe()); why != "" {
+		return seen, true, cannotForkError(why)
+	}
+	return seen, true, nil
 }
 
 // confirm repeats a fresh run in a fork, and returns that if the two are equal.
@@ -156,10 +164,13 @@ func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) (obser
 	}
 	difference := forking.FindDifference(fresh.Run, forked.describe(), sizeNoise)
 	if difference != "" { // the fresh run may have been the one that filled a cache, such as a compiler's
-		first := fresh.Run
+		first, plan := fresh.Run, r.start.Plan()
 		again, err := r.runFresh(ctx, fresh.Task)
 		if err != nil {
 			return forked, err
+		}
+		if r.start.Plan() != plan { // it has imported less than the fork
+			return r.confirm(ctx, fresh)
 		}
 		difference = forking.FindDifference(again.describe(), forked.describe(), sizeNoise)
 		byItself := forking.FindDifference(first, again.describe(), sizeNoise)
@@ -180,7 +191,7 @@ func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) (obser
 			return forked, cannotForkError(describeDifference(task.Cell, difference) + " after another had left files")
 		}
 	}
-	fresh.IsConfirmed = true
+	r.group.Confirm(fresh, forked.describe())
 	return forked, nil
 }
 
@@ -192,26 +203,22 @@ func (r *taskRuns) runFresh(ctx context.Context, task proto.Task) (observed, err
 	seen, err := r.prober.runOnce(ctx, task, nil)
 	r.seconds += seen.Evidence.Seconds
 	if err == nil {
-		seen.Evidence.FreshBecause = r.group.AddFresh(task, seen.describe(), seen.loads, sizeNoise)
+		seen.Evidence.FreshBecause = r.group.AddFresh(task, seen.describe(), sizeNoise)
 	}
 	return seen, err
 }
 
 func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, error) {
-	plan := r.start.Plan()
-	seen, err := r.prober.runOnce(ctx, task, plan)
+	seen, err := r.prober.runOnce(ctx, task, r.start.Plan())
 	r.seconds += seen.Evidence.Seconds
 	if errors.Is(err, errStaleFork) {
 		if r.group.StaleForks++; r.group.StaleForks > 1 { // once may be a user's edit
 			return seen, cannotForkError("its runs change a file or folder that a package reads when it is imported")
 		}
 	}
-	if name := plan.FindNewVariable(seen.loads, task.Cell.Env); err == nil && name != "" {
-		return seen, cannotForkError("it sets " + name + " only in some of its runs")
-	}
 	return seen, err
 }
 
 func (o observed) describe() forking.Run {
-	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took}
+	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took, Loads: o.loads}
 }

@@ -191,7 +191,7 @@ func TestARepeatInASandboxCostsNoSecondWarmInterpreter(t *testing.T) {
 	first := job.warm["job"]
 	job.expect(80, "forked")
 	job.expect(40, "forked")
-	if job.warm["job"] != first || job.runs != 6 {
+	if job.warm["job"] != first || job.runs != 5 {
 		t.Errorf("the warm interpreter was started again, or it took %d runs", job.runs)
 	}
 }

@@ -27,24 +27,41 @@ const maxForkedRun = 2 * time.Minute
 // Start is what is known of one version of a job that starts in one way: with one interpreter and script, and with the
 // same variables for its imports. Its cells can share a warm interpreter.
 type Start struct {
-	python Python
-	groups map[string]*Group
-	plan   *Plan
-	// isPlanFixed says that forks have been compared, which vouches for no other plan.
-	isPlanFixed bool
+	python    Python
+	groups    map[string]*Group
+	plan      *Plan
+	hasForked bool
 }
 
 // NewStart begins with no runs.
 func NewStart(python Python) *Start { return &Start{python: python, groups: map[string]*Group{}} }
 
-// Plan returns what the warm interpreter imports. It is there once a group has ends, and stays the same from then on.
+// Plan returns what the warm interpreter imports: only what every fresh run has, since an import can change what a job
+// allocates. It is there once a group has ends.
 func (s *Start) Plan() *Plan {
-	s.isPlanFixed = true
+	s.hasForked = true
 	return s.plan
 }
 
+// narrowPlan takes the plan of another fresh run. Comparisons vouch only for the plan that they were made with.
+func (s *Start) narrowPlan(other *Plan) {
+	before := cmp.Or(s.plan, other)
+	if s.plan = before.narrow(other); s.plan == before {
+		return
+	}
+	for _, g := range s.groups {
+		own := lists.Keep(g.references, func(r *Reference) bool { return !r.isAdopted })
+		if len(own) < len(g.references) {
+			g.references, g.hasRecordedExtra = own, false
+		}
+		for _, r := range own {
+			r.IsConfirmed = false
+		}
+	}
+}
+
 func (s *Start) forgetComparisons() {
-	s.plan, s.isPlanFixed = nil, false
+	s.plan, s.hasForked = nil, false
 	for _, g := range s.groups {
 		g.references, g.hasRecordedExtra = nil, false
 	}
@@ -82,8 +99,16 @@ type Reference struct {
 	Run  Run
 	// IsConfirmed says that a fork has equalled it.
 	IsConfirmed bool
+	// reused are the modules which that fork has imported and found already there.
+	reused []string
 	// isAdopted says that another agent has made both runs. Of Run, only the allocations are known then.
 	isAdopted bool
+}
+
+// Confirm takes the fork that has equalled a reference.
+func (g *Group) Confirm(r *Reference, fork Run) {
+	r.IsConfirmed = true
+	r.reused, _ = g.listReused(r.Task.Cell, fork)
 }
 
 // isLike reports whether a new fresh run equals the reference. noise is as for FindDifference.
@@ -106,6 +131,7 @@ type Run struct {
 	// Allocations is the digest of its events.
 	Allocations string
 	Took        time.Duration
+	Loads       []Load
 }
 
 // HasPassed reports whether the job came to its end.
@@ -119,7 +145,7 @@ func (r Run) IsAboutMemory() bool {
 
 // AddFresh takes a fresh run, and returns why the next of its size will be fresh too, if there is a lasting reason.
 // noise is as for FindDifference.
-func (g *Group) AddFresh(task proto.Task, run Run, loads []Load, noise proto.Bytes) (freshBecause string) {
+func (g *Group) AddFresh(task proto.Task, run Run, noise proto.Bytes) (freshBecause string) {
 	isWhole := run.HasPassed() || (task.Kind == proto.TaskRecord && run.IsAboutMemory())
 	if g.FreshBecause != "" || !task.Watched() || !isWhole {
 		return g.FreshBecause
@@ -127,27 +153,23 @@ func (g *Group) AddFresh(task proto.Task, run Run, loads []Load, noise proto.Byt
 	if run.Took > maxForkedRun {
 		return "its runs take minutes, so that forks would save little"
 	}
-	plan, why := newPlan(g.start.python, loads)
+	plan, why := newPlan(g.start.python, run.Loads)
 	if g.FreshBecause = why; why != "" {
 		return why
 	}
 	known := g.findReference(task.Cell)
-	if known != nil && known.IsConfirmed && known.IsRepeatedBy(task) {
-		if known.isLike(run, noise) {
-			known.Task = task
-			return ""
-		}
+	if known != nil && known.IsConfirmed && known.IsRepeatedBy(task) && !known.isLike(run, noise) {
 		g.start.forgetComparisons() // the job has changed in a way that no file shows
-		known = nil
 	}
-	// A job's first run may import more than the others, as when it fills a cache.
-	if !g.start.isPlanFixed && (g.start.plan == nil || run.HasPassed()) {
-		g.start.plan = plan
-	}
-	if known == nil {
+	g.start.narrowPlan(plan)
+	run.Loads = nil // there are thousands
+	switch known := g.findReference(task.Cell); {
+	case known == nil:
 		g.references = append(g.references, &Reference{Task: task, Run: run})
-	} else if !known.IsConfirmed {
+	case !known.IsConfirmed:
 		*known = Reference{Task: task, Run: run}
+	case known.IsRepeatedBy(task):
+		known.Task = task
 	}
 	return ""
 }
@@ -187,7 +209,7 @@ func (g *Group) measuresAgain(task proto.Task) bool {
 // are returned only once. If a fresh run would end the warm interpreter, an agent that works alone gets them before its
 // first fork, even where that only repeats a fresh run and needs no other end.
 func (g *Group) ListExtraRecordings(task proto.Task, endsWarm bool) []proto.Task {
-	canWait := !endsWarm || g.start.isPlanFixed || task.IsShared
+	canWait := !endsWarm || g.start.hasForked || task.IsShared
 	if g.hasRecordedExtra || g.FreshBecause != "" || g.measuresAgain(task) || (canWait && g.FindEnds(task) != nil) {
 		return nil
 	}

@@ -9,10 +9,13 @@ import (
 // askNVML is the variable that a warm interpreter sets during its imports.
 const askNVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
 
-// Load is a file whose code a run has begun to execute, or else a variable that the top-level code of a file has set.
+// Load is a file whose code a run has begun to execute, a variable that the top-level code of a file has set, or a module
+// that a fork has reused.
 type Load struct {
 	File     string
 	Variable string
+	// Reused is a module that a fork has imported, and that was there already. File is empty then.
+	Reused string
 	// IsInForce says that the variable still has its new value when the next file is loaded.
 	IsInForce bool
 	// Module is the file's name as a module of an installed package, or "".
@@ -45,8 +48,7 @@ func newPlan(python Python, loads []Load) (plan *Plan, freshBecause string) {
 	plan = &Plan{Options: append([]string{}, python.Options...), Target: python.Target, variables: listVariables(loads)}
 	freshBecause = "it imports no installed torch"
 	for _, load := range loads {
-		isOwn := load.IsOwn || (load.Module != "" && topLevel(load.Module) == python.ownPackage())
-		isShared := load.Module != "" && !isOwn
+		isOwn, isShared := python.classify(load)
 		if load.IsInForce && !isShared {
 			freshBecause = "it sets " + load.Variable + " before it imports torch"
 			break
@@ -64,6 +66,34 @@ func newPlan(python Python, loads []Load) (plan *Plan, freshBecause string) {
 	return plan, ""
 }
 
+// classify tells the job's own code, and the installed modules that forks can share.
+func (p Python) classify(load Load) (isOwn, isShared bool) {
+	isOwn = load.IsOwn || (load.Module != "" && topLevel(load.Module) == p.ownPackage())
+	return isOwn, load.Module != "" && !isOwn
+}
+
+// narrow returns the part of a plan that another has too. That is the plan itself, unless the other lacks a module.
+func (p *Plan) narrow(other *Plan) *Plan {
+	for _, name := range other.variables {
+		p.variables = lists.AddNew(p.variables, name)
+	}
+	modules := keepCommon(p.Modules, other.Modules)
+	if len(modules) == len(p.Modules) {
+		return p
+	}
+	narrowed := *p
+	narrowed.Modules, narrowed.Files = modules, keepCommon(p.Files, other.Files)
+	return &narrowed
+}
+
+func keepCommon[T comparable](items, others []T) []T {
+	isAmongOthers := make(map[T]bool, len(others))
+	for _, other := range others {
+		isAmongOthers[other] = true
+	}
+	return lists.Keep(items, func(item T) bool { return isAmongOthers[item] })
+}
+
 func listVariables(loads []Load) (names []string) {
 	for _, load := range loads {
 		if load.Variable != "" {
@@ -71,15 +101,4 @@ func listVariables(loads []Load) (names []string) {
 		}
 	}
 	return names
-}
-
-// FindNewVariable returns a variable that a forked run has set, and the run that gave the plan has not, or "". The
-// fork may have set it too late for an import. given are those that the runner sets in a fork.
-func (p *Plan) FindNewVariable(loads []Load, given map[string]string) string {
-	for _, name := range listVariables(loads) {
-		if _, isGiven := given[name]; !isGiven && name != askNVML && !slices.Contains(p.variables, name) {
-			return name
-		}
-	}
-	return ""
 }

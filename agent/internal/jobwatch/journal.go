@@ -94,7 +94,7 @@ type entries struct {
 	missingSubmodules []string
 	// variables are those that were looked up in vain, each as the file that asked and its name.
 	variables []string
-	// loads are the files that were executed and the variables that were set, in order.
+	// loads are the files that were executed, the variables that were set and the modules that were reused, in order.
 	loads []forking.Load
 	// looks are the entries of looks.py.
 	looks []look
@@ -118,6 +118,8 @@ func parseJournal(text string) entries {
 		case 'n', 'f': // a variable is set, and is still in force when the next code is loaded
 			load := forking.Load{File: filepath.Dir(path), Variable: filepath.Base(path), IsInForce: entry[0] == 'f'}
 			e.loads = append(e.loads, load)
+		case 'a': // a fork imports a module that its warm interpreter has imported already
+			e.loads = append(e.loads, forking.Load{Reused: path[1:]})
 		case 'w':
 			e.note(path, use{wrote: true, generated: e.files[path] == use{}})
 		case 'c':

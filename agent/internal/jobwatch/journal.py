@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
 LETTERS.update({"missing module": "m", "missing submodule": "u", "missing variable": "e"})
 EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
-EVENTS.update({"os.putenv", "os.unsetenv", "os._clearenv"})
+EVENTS.update({"os.putenv", "os.unsetenv", "os._clearenv", "reused module"})
 # Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.
 CACHE_TAG = f".{sys.implementation.cache_tag}."
 
@@ -58,6 +58,9 @@ class Journal:
             self.note_open(args[0], args[2])
         elif event in {"exec", "import"}:  # an import has a file's name only for an extension module
             self.note_code(args[0].co_filename if event == "exec" else args[1])
+        elif event == "reused module":
+            self.note_variables_in_force()
+            self.note("a", "/" + args[0])
         elif event == "os.rename":
             self.note("w", args[0], args[2])
             self.note("w", args[1], args[3])

@@ -12,6 +12,9 @@ import (
 func (c *collector) listLoads() []forking.Load {
 	loads := slices.Clone(c.noted.loads)
 	for i, load := range loads {
+		if load.Reused != "" {
+			continue
+		}
 		origin := c.findOrigin(load.File)
 		// Debian's packages have no list of their files.
 		isPackage := !origin.isBuiltIn && (origin.isInstalled() || strings.Contains(load.File, "-packages/"))

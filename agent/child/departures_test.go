@@ -1,0 +1,113 @@
+package child
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// limitPackage changes what a job allocates by being imported, as unsloth does. It makes no difference at length 20.
+const limitPackage = "import library\nlibrary.LIMIT = 30"
+
+// limitedScript makes some imports, and then needs as many MiB as its length or the library's limit.
+func limitedScript(imports string) string {
+	return "import importlib, os, sys, torch, library\nlength = int(sys.argv[1])\n" + imports + `
+print(library.how(), end="", file=sys.stderr)
+held = torch.hold(min(length, getattr(library, "LIMIT", length)))
+`
+}
+
+func (job forkJob) installLimits() {
+	job.t.Helper()
+	writeFiles(job.t, job.site, map[string]string{
+		"limit.py":            limitPackage,
+		"patches/limit.py":    limitPackage,
+		"optional_limit.py":   "import os\nif 'UNLIMITED' not in os.environ: exec(" + `"""` + limitPackage + `""")`,
+		"patches/__init__.py": "def apply():\n    from . import limit",
+	})
+}
+
+// expectPeak records a length, and returns why the job runs fresh.
+func (job forkJob) expectPeak(length int, said string, want proto.Bytes) string {
+	job.t.Helper()
+	evidence := job.expect(length, said).Evidence
+	if got := *evidence.Meters.PeakAllocated; got != want {
+		job.t.Errorf("at length %d the tensors took %s, want %s", length, got.InMiB(), want.InMiB())
+	}
+	return evidence.FreshBecause
+}
+
+func TestForksShareOnlyWhatBothEndsImport(t *testing.T) {
+	t.Parallel()
+	for _, lengths := range [][]int{{20, 80}, {80, 20}} {
+		job := newForkScript(t, limitedScript("if length > 60: import limit"))
+		job.installLimits()
+		for _, length := range lengths {
+			job.expect(length, "fresh")
+		}
+		job.expectPeak(40, "forked", 40*proto.MiB)
+		job.expectPeak(70, "forked", 30*proto.MiB)
+	}
+}
+
+func TestAnAgentThatHasForkedAtOneEndDropsWhatTheOtherDoesNotImport(t *testing.T) {
+	t.Parallel()
+	inBothPlaces(t, func(t *testing.T, place func(*Config)) {
+		job := newSharingAgent(t, limitedScript("if length > 60: import limit"), place)
+		job.installLimits()
+		job.compareEnd(80)
+		job.expectPeak(40, "forked", 40*proto.MiB)
+		if job.runs != 6 {
+			t.Errorf("the largest size must be compared again, which makes 6 runs and not %d", job.runs)
+		}
+		job.expectPeak(70, "forked", 30*proto.MiB)
+	})
+}
+
+func TestAJobThatImportsOtherwiseBetweenItsEndsRunsFresh(t *testing.T) {
+	t.Parallel()
+	for imports, why := range map[string]string{
+		"if length != 40: import limit":                              "it imports limit",
+		"if length != 40: importlib.import_module('limit')":          "it imports limit",
+		"if length != 40: import patches.limit":                      "it imports patches.limit",
+		"import patches\nif length != 40: from patches import limit": "it imports patches.limit",
+		"import patches\nif length != 40: patches.apply()":           "it imports patches.limit",
+		`if length == 40: os.environ['UNLIMITED'] = '1'
+import optional_limit
+os.environ['UNLIMITED'] = '2'`: "it sets UNLIMITED before it imports optional_limit",
+	} {
+		t.Run(imports, func(t *testing.T) {
+			t.Parallel()
+			job := newForkScript(t, limitedScript(imports))
+			job.installLimits()
+			job.recordEnds()
+			job.expectPeak(60, "forked", 30*proto.MiB)
+			if got := job.expectPeak(40, "fresh", 40*proto.MiB); got != why+" only in some of its runs" {
+				t.Error(got)
+			}
+		})
+	}
+}
+
+// torch imports torch._dynamo in this way, and numpy its random module.
+func TestAnImportThatAForkFindsAsAnAttributeIsNotMissed(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, limitedScript("import patches\npatches.limit"))
+	job.installLimits()
+	writeFiles(t, job.site, map[string]string{
+		"patches/__init__.py": "import importlib\ndef __getattr__(name): return importlib.import_module('patches.' + name)",
+	})
+	job.recordEnds()
+	job.expectPeak(40, "forked", 30*proto.MiB)
+}
+
+func TestAForkThatRunsOutOfMemoryBeforeAnImportCounts(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, forkScript+"import limit")
+	job.installLimits()
+	job.recordEnds()
+	if e := job.run(60, 30*proto.MiB).Evidence; e.Exception != "OutOfMemoryError" || e.FreshBecause != "" {
+		t.Errorf("it has ended with %q, and runs fresh because %s", e.Exception, e.FreshBecause)
+	}
+	job.expect(60, "forked")
+}

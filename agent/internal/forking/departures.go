@@ -1,0 +1,64 @@
+package forking
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// A comparison vouches only for forks that import as the compared ones have. An import can change what other packages
+// do, and a variable what an import does, at sizes where that makes a difference although it has made none at the ends.
+
+// FindDeparture says why a forked run does not count, as a clause about the job, or returns "".
+func (g *Group) FindDeparture(cell proto.Cell, fork Run) string {
+	for _, name := range listVariables(fork.Loads) {
+		if !isRunners(name, cell) && !slices.Contains(g.start.plan.variables, name) {
+			return "it sets " + name + " only in some of its runs"
+		}
+	}
+	if !fork.HasPassed() { // it may have ended before an import
+		return ""
+	}
+	reused, variable := g.listReused(cell, fork)
+	lacking := lists.Keep(g.listAlwaysReused(), func(module string) bool { return !slices.Contains(reused, module) })
+	switch {
+	case len(lacking) == 0:
+		return ""
+	case slices.ContainsFunc(fork.Loads, func(load Load) bool { return load.Reused == lacking[0] }):
+		return "it sets " + variable + " before it imports " + lacking[0] + " only in some of its runs"
+	}
+	return "it imports " + lacking[0] + " only in some of its runs"
+}
+
+// isRunners reports whether a variable is one that the runner sets in a warm interpreter or its forks.
+func isRunners(name string, cell proto.Cell) bool {
+	_, isGiven := cell.Env[name]
+	return isGiven || name == askNVML
+}
+
+// listReused returns the modules that a fork has reused until a variable of the job's was in force, and that variable.
+func (g *Group) listReused(cell proto.Cell, fork Run) (modules []string, variable string) {
+	for _, load := range fork.Loads {
+		if _, isShared := g.start.python.classify(load); load.IsInForce && !isShared && !isRunners(load.Variable, cell) {
+			return modules, load.Variable
+		}
+		if load.Reused != "" {
+			modules = append(modules, load.Reused)
+		}
+	}
+	return modules, ""
+}
+
+// listAlwaysReused returns the modules that all of this agent's compared forks have reused. The plan has more, since
+// some packages import a submodule only if it is not yet their attribute.
+func (g *Group) listAlwaysReused() (modules []string) {
+	compared := lists.Keep(g.references, func(r *Reference) bool { return r.IsConfirmed && !r.isAdopted })
+	for i, r := range compared {
+		if i == 0 {
+			modules = r.reused
+		}
+		modules = keepCommon(modules, r.reused)
+	}
+	return modules
+}
