@@ -94,9 +94,8 @@ func TestAnImportThatAForkFindsAsAnAttributeIsNotMissed(t *testing.T) {
 	t.Parallel()
 	job := newForkScript(t, limitedScript("import patches\npatches.limit"))
 	job.installLimits()
-	writeFiles(t, job.site, map[string]string{
-		"patches/__init__.py": "import importlib\ndef __getattr__(name): return importlib.import_module('patches.' + name)",
-	})
+	const lazyPackage = "import importlib\ndef __getattr__(name): return importlib.import_module('patches.' + name)"
+	writeFiles(t, job.site, map[string]string{"patches/__init__.py": lazyPackage})
 	job.recordEnds()
 	job.expectPeak(40, "forked", 30*proto.MiB)
 }

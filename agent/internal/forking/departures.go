@@ -40,7 +40,8 @@ func isRunners(name string, cell proto.Cell) bool {
 // listReused returns the modules that a fork has reused until a variable of the job's was in force, and that variable.
 func (g *Group) listReused(cell proto.Cell, fork Run) (modules []string, variable string) {
 	for _, load := range fork.Loads {
-		if _, isShared := g.start.python.classify(load); load.IsInForce && !isShared && !isRunners(load.Variable, cell) {
+		_, isShared := g.start.python.classify(load)
+		if load.IsInForce && !isShared && !isRunners(load.Variable, cell) {
 			return modules, load.Variable
 		}
 		if load.Reused != "" {

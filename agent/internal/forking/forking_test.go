@@ -51,11 +51,12 @@ func taskAt(kind proto.TaskKind, length, batch int) proto.Task {
 func TestOnlySizesBetweenTwoFreshRunsHaveEnds(t *testing.T) {
 	loads := []Load{{File: "torch/__init__.py", Module: "torch"}}
 	passed := Run{Evidence: proto.Evidence{Phase: "done"}, Loads: loads}
+	failed := Run{Evidence: proto.Evidence{Exception: "KeyError"}, Loads: loads}
 	group := NewStart(Python{}).GroupOf(proto.Cell{})
 	group.AddFresh(taskAt(proto.TaskRecord, 128, 8), passed, 0)
 	group.AddFresh(taskAt(proto.TaskRecord, 256, 8), passed, 0)
 	group.AddFresh(taskAt(proto.TaskRecord, 512, 32), passed, 0)
-	group.AddFresh(taskAt(proto.TaskRecord, 1024, 64), Run{Evidence: proto.Evidence{Exception: "KeyError"}, Loads: loads}, 0)
+	group.AddFresh(taskAt(proto.TaskRecord, 1024, 64), failed, 0)
 	group.AddFresh(taskAt(proto.TaskRecord, 2048, 64), Run{Evidence: passed.Evidence, Took: time.Hour, Loads: loads}, 0)
 	for _, c := range []struct {
 		task proto.Task

@@ -9,8 +9,8 @@ import (
 // askNVML is the variable that a warm interpreter sets during its imports.
 const askNVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
 
-// Load is a file whose code a run has begun to execute, a variable that the top-level code of a file has set, or a module
-// that a fork has reused.
+// Load is a file whose code a run has begun to execute, a variable that the top-level code of a file has set, or a
+// module that a fork has reused.
 type Load struct {
 	File     string
 	Variable string
