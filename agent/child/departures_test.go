@@ -110,3 +110,102 @@ func TestAForkThatRunsOutOfMemoryBeforeAnImportCounts(t *testing.T) {
 	}
 	job.expect(60, "forked")
 }
+
+// expectFresh checks that a job needs 40 MiB at that length, and returns why it runs fresh.
+func (job forkJob) expectFresh() string {
+	job.t.Helper()
+	job.recordEnds()
+	return job.expectPeak(40, "fresh", 40*proto.MiB)
+}
+
+func TestAJobMayGiveAVariableOfItsCellAnotherValue(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, limitedScript("if length == 40: os.environ['LIMITED'] = '0'\nimport given"))
+	writeFiles(t, job.site, map[string]string{"given.py": "import os\nif int(os.environ['LIMITED']): import limit"})
+	job.installLimits()
+	job.env = map[string]string{"LIMITED": "1"}
+	if why := job.expectFresh(); why != "it sets LIMITED only in some of its runs" {
+		t.Error(why)
+	}
+}
+
+// patchedPackages are a library of kernels, some models that take those when they are imported, and two patches. No
+// patch makes a difference at the ends.
+var patchedPackages = map[string]string{
+	"kernels.py": `import torch
+def attend(length): return torch.hold(10 if length == 40 else length)
+class Layer:
+    def run(self, length): return attend(length)
+`,
+	"importing.py":  "from kernels import attend\nrun = lambda length: attend(length)",
+	"assigning.py":  "import kernels\nrun = kernels.attend",
+	"inheriting.py": "import kernels\nclass Model(kernels.Layer): pass\nrun = Model().run",
+	"slow.py":       "import kernels, torch\nkernels.attend = lambda length: torch.hold(length)",
+	"fast.py":       "import kernels, torch\nkernels.Layer.run = lambda _, length: torch.hold(length)",
+}
+
+const patchingScript = `import sys, torch, library, kernels
+length = int(sys.argv[1])
+print(library.how(), end="", file=sys.stderr)
+class Layer:
+    def run(self, length): return torch.hold(length)
+`
+
+func TestAJobThatReplacesWhatALaterImportTakesRunsFresh(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ patch, model, replaced string }{
+		{"kernels.attend = Layer().run", "importing", "kernels.attend"},
+		{"kernels.attend = torch.hold", "assigning", "kernels.attend"},
+		{"if length == 40: kernels.Layer = Layer", "inheriting", "kernels.Layer"},
+		{"if length == 40: import slow", "importing", "kernels.attend"},
+	} {
+		t.Run(c.patch, func(t *testing.T) {
+			t.Parallel()
+			job := newForkScript(t, patchingScript+c.patch+"\nimport "+c.model+" as model\nmodel.run(length)")
+			writeFiles(t, job.site, patchedPackages)
+			if why := job.expectFresh(); why != "it replaces "+c.replaced+" before it imports "+c.model {
+				t.Error(why)
+			}
+		})
+	}
+}
+
+func TestAPatchIsForkedWhereItsOrderIsThatOfAFreshRun(t *testing.T) {
+	t.Parallel()
+	for _, script := range []string{
+		"import slow, importing\nimporting.run(length)",
+		"import importing\nkernels.attend = torch.hold\nkernels.attend(length)",
+		"kernels.Layer = Layer\nimport importing\nkernels.Layer().run(length)",
+	} {
+		job := newForkScript(t, patchingScript+script)
+		writeFiles(t, job.site, patchedPackages)
+		job.recordEnds()
+		job.expectPeak(40, "forked", 40*proto.MiB)
+	}
+}
+
+func TestAJobThatImportsAPatchHalfwayRunsFresh(t *testing.T) {
+	t.Parallel()
+	for patch, replaced := range map[string]string{"slow": "kernels.attend", "fast": "kernels.Layer.run"} {
+		job := newForkScript(t, patchingScript+"kernels.Layer().run(length)\nimport "+patch)
+		writeFiles(t, job.site, patchedPackages)
+		job.recordEnds()
+		why := job.expectPeak(40, "fresh", 10*proto.MiB)
+		if why != "it uses the GPU before it imports "+patch+", which replaces "+replaced {
+			t.Error(why)
+		}
+	}
+}
+
+func TestOnlyACollectionThatTheJobAsksForMayFreeTensorsInAFork(t *testing.T) {
+	t.Parallel()
+	const cycle = forkScript + "import gc\ncycle = [held]\ncycle.append(cycle)\nif length == 40: del held, cycle\n"
+	const manyObjects = "objects = [[] for _ in range(100_000)]\n"
+	job := newForkScript(t, cycle+manyObjects)
+	if why := job.expectFresh(); why != "it leaves tensors in reference cycles to Python's garbage collector" {
+		t.Error(why)
+	}
+	job = newForkScript(t, cycle+"gc.collect()\n"+manyObjects)
+	job.recordEnds()
+	job.expectPeak(40, "forked", 40*proto.MiB)
+}

@@ -147,7 +147,7 @@ func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed,
 	if seen, err = r.runForked(ctx, task); err != nil {
 		return seen, true, err
 	}
-	if why := r.group.FindDeparture(task.Cell, seen.describe()); why != "" {
+	if why := r.group.FindOtherImports(task.Cell, seen.describe()); why != "" {
 		return seen, true, cannotForkError(why)
 	}
 	return seen, true, nil
@@ -215,6 +215,9 @@ func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, er
 		if r.group.StaleForks++; r.group.StaleForks > 1 { // once may be a user's edit
 			return seen, cannotForkError("its runs change a file or folder that a package reads when it is imported")
 		}
+	}
+	if why := r.group.FindDeparture(task.Cell, seen.describe()); err == nil && why != "" {
+		return seen, cannotForkError(why)
 	}
 	return seen, err
 }

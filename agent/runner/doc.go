@@ -107,11 +107,18 @@ var inputWatch string
 //go:embed oomfleet_warm.py
 var warmStart string
 
+//go:embed oomfleet_departures.py
+var departures string
+
 //go:embed oomfleet_errors.py
 var errorWatch string
 
 // Script returns the Python runner's source text, which needs no other file.
-func Script() string { return InlineShared(inlineModule(script, "oomfleet_warm", warmStart)) }
+func Script() string {
+	whole := inlineModule(script, "oomfleet_departures", departures)
+	warmAlone := inlineModule(warmStart, "oomfleet_departures", "") // the runner has that already
+	return InlineShared(inlineModule(whole, "oomfleet_warm", warmAlone))
+}
 
 // InlineShared replaces a Python script's one-line imports from oomfleet_gpu and
 // oomfleet_inputs with the texts of those modules.

@@ -9,7 +9,6 @@ import fcntl
 import gc
 import importlib
 import importlib.machinery
-import importlib.util
 import io
 import json
 import os
@@ -20,6 +19,8 @@ import threading
 import types
 import weakref
 from typing import Any, NoReturn
+
+from oomfleet_departures import shared_modules
 
 WARM_OPTION = "--warm"
 # With this, torch.cuda.is_available() asks NVML. Otherwise it starts the driver, which a fork could not use.
@@ -164,48 +165,6 @@ def collect_garbage_once() -> "collections.abc.Iterator[None]":
     gc.collect()
 
 
-class ReusedModules:
-    """Tells a fork's journal when the job imports a module that is there already. Python has no audit event for that."""
-
-    def __init__(self) -> None:
-        # Those that the warm interpreter has imported by name, and the fork not yet. The others came with them.
-        self.waiting: set[str] = set()
-
-    def watch(self) -> None:
-        self.plain_import = builtins.__import__
-        builtins.__import__ = self.import_names  # type: ignore[assignment]
-        # importlib.import_module calls this, also for those who have taken that function from its module.
-        self.plain_find_and_load = importlib._bootstrap._find_and_load  # type: ignore[attr-defined]
-        importlib._bootstrap._find_and_load = self.find_and_load  # type: ignore[attr-defined]
-
-    def import_names(
-        self, name: str, globals: Any = None, locals: Any = None, fromlist: Any = (), level: int = 0
-    ) -> types.ModuleType:
-        module = name
-        if level:
-            with contextlib.suppress(Exception):  # the import itself will say what is wrong
-                module = importlib.util.resolve_name("." * level + name, globals["__package__"])
-        self.note(module)
-        for attribute in fromlist or ():
-            self.note(f"{module}.{attribute}")
-        return self.plain_import(name, globals, locals, fromlist, level)
-
-    def find_and_load(self, name: str, *more: Any, **options: Any) -> types.ModuleType:
-        self.note(name)
-        return self.plain_find_and_load(name, *more, **options)
-
-    def note(self, name: str) -> None:
-        """An import of a module is one of its packages too."""
-        while name:
-            if name in self.waiting:
-                self.waiting.discard(name)
-                sys.audit("reused module", name)
-            name = name.rpartition(".")[0]
-
-
-reused_modules = ReusedModules()
-
-
 class SharedImports:
     """Imports the modules of a plan, which Plan in package forking describes, for as long as forks can share them.
 
@@ -221,6 +180,7 @@ class SharedImports:
         if earlier_attempt:
             self.modules = self.modules[: int(earlier_attempt[0])]
             self.why_no_more = earlier_attempt[1]
+        self.names = {module["name"] for module in self.modules}
         self.is_virtual = is_virtual
         self.allowed_files = set(self.plan["files"])
         self.executed: set[str] = set()
@@ -247,6 +207,7 @@ class SharedImports:
                 self.position = position
                 if module["file"] not in self.executed and module["name"] not in sys.modules:
                     self.import_module(module["name"])
+            shared_modules.find_patches()
         self.is_importing = False
         if ASK_NVML in self.environ:
             os.environ[ASK_NVML] = self.environ[ASK_NVML]
@@ -280,7 +241,7 @@ class SharedImports:
     def import_module(self, name: str) -> None:
         with contextlib.suppress(Exception, SystemExit):  # it failed in the job too, which went on
             importlib.import_module(name)
-            reused_modules.waiting.add(name)
+        shared_modules.add_root(name, self.names)
         if threading.active_count() > 1:
             self.start_over("starts a thread")
         if list_written_files() - self.written_files:

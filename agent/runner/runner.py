@@ -33,9 +33,10 @@ import traceback
 import warnings
 from typing import Any
 
+from oomfleet_departures import watch_for_departures
 from oomfleet_gpu import SHARED_GPU_REPORT, Card, LargestFall, RaisedOOMs, cap_fraction, read_counters, report_to_agent
 from oomfleet_inputs import InputWatch, snapshot_allocator
-from oomfleet_warm import WARM_OPTION, CannotFork, SharedImports, draw_new_seeds, quick_exit, reused_modules, run_script
+from oomfleet_warm import WARM_OPTION, CannotFork, SharedImports, draw_new_seeds, quick_exit, run_script
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -880,7 +881,7 @@ class Parent:
             os.environ["OOMFLEET_JOURNAL"] = request["journal"]
         if self.is_warm_interpreter:
             draw_new_seeds()
-            reused_modules.watch()
+            watch_for_departures()
         if request.get("command", {}).get("is_script"):
             become_script(request)
         if request.get("command"):

@@ -3,20 +3,31 @@ package forking
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // A comparison vouches only for forks that import as the compared ones have. An import can change what other packages
 // do, and a variable what an import does, at sizes where that makes a difference although it has made none at the ends.
+// The runner's oomfleet_departures.py finds what this file judges.
 
-// FindDeparture says why a forked run does not count, as a clause about the job, or returns "".
+// FindDeparture says why a forked run does not count, as a clause about the job, or returns "". It is for any fork,
+// compared or not.
 func (g *Group) FindDeparture(cell proto.Cell, fork Run) string {
-	for _, name := range listVariables(fork.Loads) {
-		if !isRunners(name, cell) && !slices.Contains(g.start.plan.variables, name) {
-			return "it sets " + name + " only in some of its runs"
+	for _, load := range fork.Loads {
+		if load.Departure != "" {
+			return load.Departure
+		}
+		if load.Variable != "" && !isRunners(load, cell) && !slices.Contains(g.start.plan.variables, load.Variable) {
+			return "it sets " + load.Variable + " only in some of its runs"
 		}
 	}
+	return ""
+}
+
+// FindOtherImports is like FindDeparture, for a fork that is not compared with a fresh run itself.
+func (g *Group) FindOtherImports(cell proto.Cell, fork Run) string {
 	if !fork.HasPassed() { // it may have ended before an import
 		return ""
 	}
@@ -31,17 +42,18 @@ func (g *Group) FindDeparture(cell proto.Cell, fork Run) string {
 	return "it imports " + lacking[0] + " only in some of its runs"
 }
 
-// isRunners reports whether a variable is one that the runner sets in a warm interpreter or its forks.
-func isRunners(name string, cell proto.Cell) bool {
-	_, isGiven := cell.Env[name]
-	return isGiven || name == askNVML
+// isRunners reports whether the runner has set a variable. The job may give the same one another value.
+func isRunners(load Load, cell proto.Cell) bool {
+	_, isGiven := cell.Env[load.Variable]
+	_, isThereAlready := runner.ReadAtImport(cell.Env)[load.Variable]
+	return (isGiven && !isThereAlready && !load.IsOwn) || load.Variable == askNVML
 }
 
 // listReused returns the modules that a fork has reused until a variable of the job's was in force, and that variable.
 func (g *Group) listReused(cell proto.Cell, fork Run) (modules []string, variable string) {
 	for _, load := range fork.Loads {
 		_, isShared := g.start.python.classify(load)
-		if load.IsInForce && !isShared && !isRunners(load.Variable, cell) {
+		if load.IsInForce && !isShared && !isRunners(load, cell) {
 			return modules, load.Variable
 		}
 		if load.Reused != "" {

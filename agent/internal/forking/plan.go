@@ -9,19 +9,22 @@ import (
 // askNVML is the variable that a warm interpreter sets during its imports.
 const askNVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
 
-// Load is a file whose code a run has begun to execute, a variable that the top-level code of a file has set, or a
-// module that a fork has reused.
+// Load is a file whose code a run has begun to execute, a variable that the top-level code of a file has set, or
+// something that a fork has noticed.
 type Load struct {
 	File     string
 	Variable string
-	// Reused is a module that a fork has imported, and that was there already. File is empty then.
-	Reused string
 	// IsInForce says that the variable still has its new value when the next file is loaded.
 	IsInForce bool
 	// Module is the file's name as a module of an installed package, or "".
 	Module string
 	// IsOwn says that it belongs to neither a package, nor Python, nor the agent.
 	IsOwn bool
+
+	// Reused is a module that a fork has imported, and that was there already. File is empty then.
+	Reused string
+	// Departure says why a fork may differ from a fresh run, as a clause about the job. File is empty then.
+	Departure string
 }
 
 // Plan is what a warm interpreter reads when it starts.

@@ -94,7 +94,7 @@ type entries struct {
 	missingSubmodules []string
 	// variables are those that were looked up in vain, each as the file that asked and its name.
 	variables []string
-	// loads are the files that were executed, the variables that were set and the modules that were reused, in order.
+	// loads are the files that were executed, the variables that were set, and what a fork has noticed, in order.
 	loads []forking.Load
 	// looks are the entries of looks.py.
 	looks []look
@@ -120,6 +120,8 @@ func parseJournal(text string) entries {
 			e.loads = append(e.loads, load)
 		case 'a': // a fork imports a module that its warm interpreter has imported already
 			e.loads = append(e.loads, forking.Load{Reused: path[1:]})
+		case 'b': // a fork has seen why it may differ from a fresh run
+			e.loads = append(e.loads, forking.Load{Departure: path[1:]})
 		case 'w':
 			e.note(path, use{wrote: true, generated: e.files[path] == use{}})
 		case 'c':

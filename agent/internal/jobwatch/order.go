@@ -12,7 +12,7 @@ import (
 func (c *collector) listLoads() []forking.Load {
 	loads := slices.Clone(c.noted.loads)
 	for i, load := range loads {
-		if load.Reused != "" {
+		if load.File == "" {
 			continue
 		}
 		origin := c.findOrigin(load.File)

@@ -18,7 +18,8 @@ class _ConvNd:
 
 nn = SimpleNamespace(modules=SimpleNamespace(conv=SimpleNamespace(_ConvNd=_ConvNd)))
 _C = SimpleNamespace(_cuda_init=lambda: None, _cuda_setMemoryFraction=cuda.set_fraction, _cuda_resetPeakMemoryStats=cuda.reset_peaks,
-                     _cuda_setDevice=cuda.make_current, _cuda_hasPrimaryContext=lambda i: cuda.cards[i].taken > 0)
+                     _cuda_setDevice=cuda.make_current, _cuda_hasPrimaryContext=lambda i: cuda.cards[i].taken > 0,
+                     _cuda_memoryStats=cuda.count_blocks)
 
 
 class Tensor:

@@ -192,6 +192,11 @@ def memory_stats(i):
             "num_alloc_retries": c.retries, "num_ooms": c.ooms, "allocation.all.allocated": c.taken}
 
 
+def count_blocks(i):
+    in_use = sum(block.used for segment in cards[i].segments for block in segment.blocks)
+    return {"allocation": {"all": {"allocated": cards[i].taken, "current": in_use}}}
+
+
 def _record_memory_history(enabled="all", context="all", stacks="all", max_entries=sys.maxsize):
     assert get_allocator_backend() == "native"
     for c in cards:

@@ -1,0 +1,194 @@
+"""Notices in a fork what may make it differ from a fresh run, even if forks have equalled those at other sizes.
+
+A fork finds its packages imported before its job begins, and its garbage collector at another count. This file reports
+where that matters in audit events, which the run's journal takes. departures.go in package forking judges them.
+"""
+
+import builtins
+import collections.abc
+import contextlib
+import gc
+import importlib
+import importlib.util
+import sys
+import types
+from typing import Any, NamedTuple
+
+FUNCTION_TYPES = (types.FunctionType, types.BuiltinFunctionType)
+
+
+def report_departure(clause: str) -> None:
+    sys.audit("fork departs", "/" + clause)  # all entries of a journal are paths
+
+
+def is_class(value: object) -> bool:
+    """Unlike isinstance, this runs none of the value's code."""
+    return issubclass(type(value), type)
+
+
+def find_globals(value: Any) -> "dict[str, Any]":
+    """Returns those of the module that has defined a function. A wrapper's __module__ names what it wraps."""
+    function = value.__func__ if type(value) is types.MethodType else value
+    if is_class(function):
+        return getattr(sys.modules.get(function.__module__), "__dict__", {})
+    return function.__globals__ if type(function) is types.FunctionType else {}
+
+
+def is_agents(value: object) -> bool:
+    """Reports whether a function is one with which the agent watches the job."""
+    names = find_globals(value)
+    return names is globals() or names.get("__name__", "").startswith(("oomfleet_", "sitecustomize"))
+
+
+class Attribute(NamedTuple):
+    """A function or class, as a module or class held it after its import."""
+
+    owner: str
+    namespace: "collections.abc.Mapping[str, Any]"
+    name: str
+    value: object
+
+
+class SharedModules:
+    """Knows which imports of a warm interpreter depend on their place in the job.
+
+    A root is a module that the warm interpreter has imported by name. All others have come with one of those.
+    """
+
+    def __init__(self) -> None:
+        # For each module, its root.
+        self.roots: dict[str, str] = {}
+        # By the id of their value.
+        self.attributes: dict[int, list[Attribute]] = {}
+        # For each root, the attributes of earlier ones whose values it holds too, as after "from x import y".
+        self.taken: dict[str, list[Attribute]] = {}
+        # For some roots, an attribute of another package that they replace.
+        self.patched: dict[str, Attribute] = {}
+
+    def add_root(self, root: str, installed: "set[str]") -> None:
+        """Call it right after the import."""
+        added: list[Attribute] = []
+        for name in installed.intersection(sys.modules).difference(self.roots):
+            self.roots[name] = root
+            added.extend(self.list_attributes(name, getattr(sys.modules[name], "__dict__", {})))
+        classes: list[Any] = [found.value for found in added if is_class(found.value)]
+        held = {id(found.value) for found in added} | {id(base) for found in classes for base in found.__bases__}
+        self.taken[root] = [earlier for key in held for earlier in self.attributes.get(key, ())]
+        for found in {id(found): found for found in classes if id(found) not in self.attributes}.values():
+            added.extend(self.list_attributes(f"{found.__module__}.{found.__name__}", vars(found)))
+        for attribute in added:
+            self.attributes.setdefault(id(attribute.value), []).append(attribute)
+
+    @staticmethod
+    def list_attributes(owner: str, namespace: "collections.abc.Mapping[str, Any]") -> "list[Attribute]":
+        return [
+            Attribute(owner, namespace, name, value)
+            for name, value in list(namespace.items())
+            if type(value) in FUNCTION_TYPES or is_class(value)
+        ]
+
+    def find_patches(self) -> None:
+        """Call it after the last import."""
+        replaced = set()
+        for attributes in self.attributes.values():
+            for attribute in attributes:
+                present = attribute.namespace.get(attribute.name)
+                if present is attribute.value:
+                    continue
+                replaced.add(id(attribute))
+                module = find_globals(present).get("__name__", "")
+                if module in self.roots and module.partition(".")[0] != attribute.owner.partition(".")[0]:
+                    self.patched[self.roots[module]] = attribute
+        for root, taken in self.taken.items():
+            self.taken[root] = [attribute for attribute in taken if id(attribute) not in replaced]
+        self.attributes.clear()
+
+    def check_reuse(self, root: str) -> None:
+        """Call it in a fork, where a fresh run would import the root."""
+        for owner, namespace, name, value in self.taken[root]:
+            present = namespace.get(name)
+            if present is not value and not is_agents(present):
+                report_departure(f"it replaces {owner}.{name} before it imports {root}")
+                return
+        patched = self.patched.get(root)
+        if patched and sys.modules["torch"].cuda.is_initialized():
+            report_departure(f"it uses the GPU before it imports {root}, which replaces {patched.owner}.{patched.name}")
+
+
+class ImportWatch:
+    """Sees a fork import a module that is there already. Python has no audit event for that."""
+
+    def __init__(self, shared: SharedModules) -> None:
+        self.shared = shared
+        self.waiting = set(shared.taken)
+        self.plain_import = builtins.__import__
+        builtins.__import__ = self.import_names  # type: ignore[assignment]
+        # importlib.import_module calls this, also for those who have taken that function from its module.
+        self.plain_find_and_load = importlib._bootstrap._find_and_load  # type: ignore[attr-defined]
+        importlib._bootstrap._find_and_load = self.find_and_load  # type: ignore[attr-defined]
+
+    def import_names(
+        self, name: str, globals: Any = None, locals: Any = None, fromlist: Any = (), level: int = 0
+    ) -> types.ModuleType:
+        module = name
+        if level:
+            with contextlib.suppress(Exception):  # the import itself will say what is wrong
+                module = importlib.util.resolve_name("." * level + name, globals["__package__"])
+        self.note(module)
+        for attribute in fromlist or ():
+            self.note(f"{module}.{attribute}")
+        return self.plain_import(name, globals, locals, fromlist, level)
+
+    def find_and_load(self, name: str, *more: Any, **options: Any) -> types.ModuleType:
+        self.note(name)
+        return self.plain_find_and_load(name, *more, **options)
+
+    def note(self, name: str) -> None:
+        """An import of a module is one of its packages too."""
+        while name:
+            if name in self.waiting:
+                self.waiting.discard(name)
+                sys.audit("reused module", name)
+                self.shared.check_reuse(name)
+            name = name.rpartition(".")[0]
+
+
+class GarbageWatch:
+    """Sees a collection that nobody has asked for free GPU memory. In a fresh run, that might come too late."""
+
+    def __init__(self, torch: Any) -> None:
+        self.has_started = torch.cuda.is_initialized
+        self.read_counters = torch._C._cuda_memoryStats
+        self.is_asked_for = False
+        self.blocks = 0
+        self.plain_collect = gc.collect
+        gc.collect = self.collect
+        gc.callbacks.append(self.see_collection)
+
+    def collect(self, generation: int = 2) -> int:
+        self.is_asked_for = True
+        try:
+            return self.plain_collect(generation)
+        finally:
+            self.is_asked_for = False
+
+    def see_collection(self, phase: str, found: "dict[str, int]") -> None:
+        if self.is_asked_for or not self.has_started():
+            return
+        if phase == "start":
+            self.blocks = self.count_blocks()
+        elif found["collected"] and self.count_blocks() < self.blocks:
+            report_departure("it leaves tensors in reference cycles to Python's garbage collector")
+
+    def count_blocks(self) -> int:
+        blocks: int = self.read_counters(0)["allocation"]["all"]["current"]
+        return blocks
+
+
+shared_modules = SharedModules()
+
+
+def watch_for_departures() -> None:
+    """Call it first in each fork."""
+    ImportWatch(shared_modules)
+    GarbageWatch(sys.modules["torch"])
