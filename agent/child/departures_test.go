@@ -197,15 +197,18 @@ func TestAJobThatImportsAPatchHalfwayRunsFresh(t *testing.T) {
 	}
 }
 
-func TestOnlyACollectionThatTheJobAsksForMayFreeTensorsInAFork(t *testing.T) {
+func TestAJobThatAllocatesAfterAnAutomaticCollectionHasFreedTensorsRunsFresh(t *testing.T) {
 	t.Parallel()
 	const cycle = forkScript + "import gc\ncycle = [held]\ncycle.append(cycle)\nif length == 40: del held, cycle\n"
 	const manyObjects = "objects = [[] for _ in range(100_000)]\n"
-	job := newForkScript(t, cycle+manyObjects)
+	const allocation = "torch.hold(10)\n"
+	job := newForkScript(t, cycle+manyObjects+allocation)
 	if why := job.expectFresh(); why != "it leaves tensors in reference cycles to Python's garbage collector" {
 		t.Error(why)
 	}
-	job = newForkScript(t, cycle+"gc.collect()\n"+manyObjects)
-	job.recordEnds()
-	job.expectPeak(40, "forked", 40*proto.MiB)
+	for _, rest := range []string{"gc.collect()\n" + manyObjects + allocation, manyObjects} {
+		job = newForkScript(t, cycle+rest)
+		job.recordEnds()
+		job.expectPeak(40, "forked", 40*proto.MiB)
+	}
 }

@@ -4,6 +4,7 @@ A fork finds its packages imported before its job begins, and its garbage collec
 where that matters in audit events, which the run's journal takes. departures.go in package forking judges them.
 """
 
+import atexit
 import builtins
 import collections.abc
 import contextlib
@@ -154,16 +155,23 @@ class ImportWatch:
 
 
 class GarbageWatch:
-    """Sees a collection that nobody has asked for free GPU memory. In a fresh run, that might come too late."""
+    """Sees a fork allocate after a collection that nobody has asked for has freed tensors.
 
-    def __init__(self, torch: Any) -> None:
-        self.has_started = torch.cuda.is_initialized
-        self.read_counters = torch._C._cuda_memoryStats
+    In a fresh run, that collection might come too late.
+    """
+
+    def __init__(self) -> None:
         self.is_asked_for = False
-        self.blocks = 0
+        self.blocks_in_use = 0
+        self.has_freed = False
+
+    def start(self, torch: Any) -> None:
+        self.has_cuda_started = torch.cuda.is_initialized
+        self.read_counters = torch._C._cuda_memoryStats
         self.plain_collect = gc.collect
         gc.collect = self.collect
         gc.callbacks.append(self.see_collection)
+        atexit.register(self.check)
 
     def collect(self, generation: int = 2) -> int:
         self.is_asked_for = True
@@ -173,22 +181,30 @@ class GarbageWatch:
             self.is_asked_for = False
 
     def see_collection(self, phase: str, found: "dict[str, int]") -> None:
-        if self.is_asked_for or not self.has_started():
+        if self.is_asked_for or not self.has_cuda_started():
             return
+        self.check()
         if phase == "start":
-            self.blocks = self.count_blocks()
-        elif found["collected"] and self.count_blocks() < self.blocks:
+            self.blocks_in_use = self.count_blocks("current")
+        elif found["collected"] and self.count_blocks("current") < self.blocks_in_use:
+            self.has_freed = True
+            self.allocated_before = self.count_blocks("allocated")
+
+    def check(self) -> None:
+        """Call it at the end of a fork that skips atexit. A job's model often becomes garbage when its work is done."""
+        if self.has_freed and self.count_blocks("allocated") != self.allocated_before:
             report_departure("it leaves tensors in reference cycles to Python's garbage collector")
 
-    def count_blocks(self) -> int:
-        blocks: int = self.read_counters(0)["allocation"]["all"]["current"]
+    def count_blocks(self, counter: str) -> int:
+        blocks: int = self.read_counters(0)["allocation"]["all"][counter]
         return blocks
 
 
 shared_modules = SharedModules()
+garbage_watch = GarbageWatch()
 
 
 def watch_for_departures() -> None:
     """Call it first in each fork."""
     ImportWatch(shared_modules)
-    GarbageWatch(sys.modules["torch"])
+    garbage_watch.start(sys.modules["torch"])

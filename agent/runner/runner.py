@@ -33,7 +33,7 @@ import traceback
 import warnings
 from typing import Any
 
-from oomfleet_departures import watch_for_departures
+from oomfleet_departures import garbage_watch, watch_for_departures
 from oomfleet_gpu import SHARED_GPU_REPORT, Card, LargestFall, RaisedOOMs, cap_fraction, read_counters, report_to_agent
 from oomfleet_inputs import InputWatch, snapshot_allocator
 from oomfleet_warm import WARM_OPTION, CannotFork, SharedImports, draw_new_seeds, quick_exit, run_script
@@ -541,6 +541,7 @@ def child(request, used_before):
         code = guarded_run(request, run, torch, began)
     except BaseException as error:  # everything is reported; the process ends either way
         report_failure(request, run, error, began)
+    garbage_watch.check()
     sys.stderr.flush()
     os._exit(code)
 
