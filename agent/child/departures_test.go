@@ -133,15 +133,23 @@ func TestAJobMayGiveAVariableOfItsCellAnotherValue(t *testing.T) {
 // patch makes a difference at the ends.
 var patchedPackages = map[string]string{
 	"kernels.py": `import torch
-def attend(length): return torch.hold(10 if length == 40 else length)
+FUSED = True
+def attend(length, fused=True): return torch.hold(10 if fused and length == 40 else length)
 class Layer:
+    precision = "half"
     def run(self, length): return attend(length)
 `,
 	"importing.py":  "from kernels import attend\nrun = lambda length: attend(length)",
 	"assigning.py":  "import kernels\nrun = kernels.attend",
 	"inheriting.py": "import kernels\nclass Model(kernels.Layer): pass\nrun = Model().run",
-	"slow.py":       "import kernels, torch\nkernels.attend = lambda length: torch.hold(length)",
-	"fast.py":       "import kernels, torch\nkernels.Layer.run = lambda _, length: torch.hold(length)",
+	"flagged.py":    "from kernels import FUSED, attend\nrun = lambda length: attend(length, FUSED)",
+	"precise.py": `import kernels as k
+class Model:
+    is_half = k.Layer.precision == "half"
+run = lambda length: k.attend(length, Model.is_half)
+`,
+	"slow.py": "import kernels, torch\nkernels.attend = lambda length: torch.hold(length)",
+	"fast.py": "import kernels, torch\nkernels.Layer.run = lambda _, length: torch.hold(length)",
 }
 
 const patchingScript = `import sys, torch, library, kernels
@@ -157,6 +165,8 @@ func TestAJobThatReplacesWhatALaterImportTakesRunsFresh(t *testing.T) {
 		{"kernels.attend = Layer().run", "importing", "kernels.attend"},
 		{"kernels.attend = torch.hold", "assigning", "kernels.attend"},
 		{"if length == 40: kernels.Layer = Layer", "inheriting", "kernels.Layer"},
+		{"kernels.FUSED = length != 40", "flagged", "kernels.FUSED"},
+		{"kernels.Layer.precision = 'full'", "precise", "kernels.Layer.precision"},
 		{"if length == 40: import slow", "importing", "kernels.attend"},
 	} {
 		t.Run(c.patch, func(t *testing.T) {
@@ -175,6 +185,7 @@ func TestAPatchIsForkedWhereItsOrderIsThatOfAFreshRun(t *testing.T) {
 	for _, script := range []string{
 		"import slow, importing\nimporting.run(length)",
 		"import importing\nkernels.attend = torch.hold\nkernels.attend(length)",
+		"kernels.FUSED = False\nimport importing\nkernels.attend(length, kernels.FUSED)",
 		"kernels.Layer = Layer\nimport importing\nkernels.Layer().run(length)",
 	} {
 		job := newForkScript(t, patchingScript+script)

@@ -11,11 +11,13 @@ import contextlib
 import gc
 import importlib
 import importlib.util
+import inspect
 import sys
 import types
 from typing import Any, NamedTuple
 
 FUNCTION_TYPES = (types.FunctionType, types.BuiltinFunctionType)
+SETTING_TYPES = (bool, int, float, str, type(None))
 
 
 def report_departure(clause: str) -> None:
@@ -25,6 +27,11 @@ def report_departure(clause: str) -> None:
 def is_class(value: object) -> bool:
     """Unlike isinstance, this runs none of the value's code."""
     return issubclass(type(value), type)
+
+
+def is_setting(name: object, value: object) -> bool:
+    """Packages keep their own state under private names, and change that as a job runs."""
+    return type(value) in SETTING_TYPES and isinstance(name, str) and not name.startswith("_")
 
 
 def find_globals(value: Any) -> "dict[str, Any]":
@@ -41,8 +48,17 @@ def is_agents(value: object) -> bool:
     return names is globals() or names.get("__name__", "").startswith(("oomfleet_", "sitecustomize"))
 
 
+def list_top_level_names(code: types.CodeType) -> "set[str]":
+    """Returns the names that a file's code uses outside its functions. A dotted one counts as its parts."""
+    names = {part for name in code.co_names for part in name.split(".")}
+    for inner in code.co_consts:
+        if isinstance(inner, types.CodeType) and not inner.co_flags & inspect.CO_NEWLOCALS:  # the body of a class
+            names |= list_top_level_names(inner)
+    return names
+
+
 class Attribute(NamedTuple):
-    """A function or class, as a module or class held it after its import."""
+    """A function, a class or a setting, as a module or class held it after its import."""
 
     owner: str
     namespace: "collections.abc.Mapping[str, Any]"
@@ -59,12 +75,22 @@ class SharedModules:
     def __init__(self) -> None:
         # For each module, its root.
         self.roots: dict[str, str] = {}
-        # By the id of their value.
+        # Functions and classes, by the id of their value.
         self.attributes: dict[int, list[Attribute]] = {}
-        # For each root, the attributes of earlier ones whose values it holds too, as after "from x import y".
+        # Public attributes with plain values, by their name. That another module holds True too says nothing.
+        self.settings: dict[str, list[Attribute]] = {}
+        # The settings that the present root's files have named so far.
+        self.named: list[Attribute] = []
+        # For each root, the attributes of earlier ones that it has taken, as with "from x import y".
         self.taken: dict[str, list[Attribute]] = {}
         # For some roots, an attribute of another package that they replace.
         self.patched: dict[str, Attribute] = {}
+
+    def add_code(self, code: types.CodeType) -> None:
+        """Call it for each file that an import runs."""
+        names = list_top_level_names(code)
+        for name in names.intersection(self.settings):
+            self.named.extend(found for found in self.settings[name] if found.owner.rpartition(".")[2] in names)
 
     def add_root(self, root: str, installed: "set[str]") -> None:
         """Call it right after the import."""
@@ -74,35 +100,41 @@ class SharedModules:
             added.extend(self.list_attributes(name, getattr(sys.modules[name], "__dict__", {})))
         classes: list[Any] = [found.value for found in added if is_class(found.value)]
         held = {id(found.value) for found in added} | {id(base) for found in classes for base in found.__bases__}
-        self.taken[root] = [earlier for key in held for earlier in self.attributes.get(key, ())]
+        self.taken[root] = [earlier for key in held for earlier in self.attributes.get(key, ())] + self.named
+        self.named = []
         for found in {id(found): found for found in classes if id(found) not in self.attributes}.values():
             added.extend(self.list_attributes(f"{found.__module__}.{found.__name__}", vars(found)))
         for attribute in added:
-            self.attributes.setdefault(id(attribute.value), []).append(attribute)
+            if type(attribute.value) in SETTING_TYPES:
+                self.settings.setdefault(attribute.name, []).append(attribute)
+            else:
+                self.attributes.setdefault(id(attribute.value), []).append(attribute)
 
     @staticmethod
     def list_attributes(owner: str, namespace: "collections.abc.Mapping[str, Any]") -> "list[Attribute]":
         return [
             Attribute(owner, namespace, name, value)
             for name, value in list(namespace.items())
-            if type(value) in FUNCTION_TYPES or is_class(value)
+            if type(value) in FUNCTION_TYPES or is_class(value) or is_setting(name, value)
         ]
 
     def find_patches(self) -> None:
         """Call it after the last import."""
-        replaced = set()
         for attributes in self.attributes.values():
             for attribute in attributes:
                 present = attribute.namespace.get(attribute.name)
                 if present is attribute.value:
                     continue
-                replaced.add(id(attribute))
                 module = find_globals(present).get("__name__", "")
                 if module in self.roots and module.partition(".")[0] != attribute.owner.partition(".")[0]:
                     self.patched[self.roots[module]] = attribute
-        for root, taken in self.taken.items():
-            self.taken[root] = [attribute for attribute in taken if id(attribute) not in replaced]
+        for taken in self.taken.values():  # a fork starts with what the last import has left
+            for at, attribute in enumerate(taken):
+                present = attribute.namespace.get(attribute.name)
+                if present is not attribute.value:
+                    taken[at] = attribute._replace(value=present)
         self.attributes.clear()
+        self.settings.clear()
 
     def check_reuse(self, root: str) -> None:
         """Call it in a fork, where a fresh run would import the root."""

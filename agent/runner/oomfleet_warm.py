@@ -256,6 +256,7 @@ class SharedImports:
             self.allowed_files.add(args[0])
         elif event == "exec":
             self.check_code(args[0].co_filename)
+            shared_modules.add_code(args[0])
         elif event == "import" and args[1]:  # an extension module
             self.check_code(args[1])
 

@@ -66,7 +66,7 @@ func (g *Group) listReused(cell proto.Cell, fork Run) (modules []string, variabl
 // listAlwaysReused returns the modules that all of this agent's compared forks have reused. The plan has more, since
 // some packages import a submodule only if it is not yet their attribute.
 func (g *Group) listAlwaysReused() (modules []string) {
-	compared := lists.Keep(g.references, func(r *Reference) bool { return r.IsConfirmed && !r.isAdopted })
+	compared := lists.Keep(g.listOwn(), func(r *Reference) bool { return r.IsConfirmed })
 	for i, r := range compared {
 		if i == 0 {
 			modules = r.reused

@@ -50,7 +50,7 @@ func (s *Start) narrowPlan(other *Plan) {
 		return
 	}
 	for _, g := range s.groups {
-		own := lists.Keep(g.references, func(r *Reference) bool { return !r.isAdopted })
+		own := g.listOwn()
 		if len(own) < len(g.references) {
 			g.references, g.hasRecordedExtra = own, false
 		}

@@ -77,9 +77,7 @@ func (p Python) classify(load Load) (isOwn, isShared bool) {
 
 // narrow returns the part of a plan that another has too. That is the plan itself, unless the other lacks a module.
 func (p *Plan) narrow(other *Plan) *Plan {
-	for _, name := range other.variables {
-		p.variables = lists.AddNew(p.variables, name)
-	}
+	p.variables = lists.AddNew(p.variables, other.variables...)
 	modules := keepCommon(p.Modules, other.Modules)
 	if len(modules) == len(p.Modules) {
 		return p

@@ -27,9 +27,13 @@ func (g *Group) FindUnconfirmed(task proto.Task) *Reference {
 	return own
 }
 
+func (g *Group) listOwn() []*Reference {
+	return lists.Keep(g.references, func(r *Reference) bool { return !r.isAdopted })
+}
+
 // FindOwn returns a reference that this agent has run itself, and if possible a confirmed one. It is nil for none.
 func (g *Group) FindOwn() *Reference {
-	own := lists.Keep(g.references, func(r *Reference) bool { return !r.isAdopted })
+	own := g.listOwn()
 	if len(own) == 0 {
 		return nil
 	}
