@@ -37,8 +37,8 @@ linters:
           files:
             - "${base-path}/{proto,matrix,storage/registry,storage/trace/snapshot}/**"
             - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
-            - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/envelope,internal/largest,internal/remedy}/*.go"
-            - "${base-path}/coordinator/{internal/advice,internal/growth,internal/inventory,tools}/**"
+            - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/formulas/envelope}/*.go"
+            - "${base-path}/coordinator/{internal/advice,internal/jobs/growth,internal/inventory,tools}/**"
             - "${base-path}/internal/{answers,memory,job/memorymodel,job/reach,job/recording}/**"
             - "${base-path}/internal/tools/{lengthfile,memprofile,runtable,timeline}/**"
             - "!$test"
@@ -60,11 +60,11 @@ linters:
           deny:
             - {pkg: github.com/oomfleet/oomfleet/storage/registry, desc: the steps after facts take plain values; add what you need to package facts}
         product:
-          files: [$all, "!${base-path}/{cmd/internal/check,internal/test}/**", "!${base-path}/**test/*.go", "!${base-path}/coordinator/internal/toyfleet/*.go", "!$test"]
+          files: [$all, "!${base-path}/{cmd/internal/check,internal/test}/**", "!${base-path}/**test/*.go", "!${base-path}/coordinator/internal/test/toyfleet/*.go", "!$test"]
           deny:
             - {pkg: testing, desc: &tests only tests import this}
             - {pkg: github.com/oomfleet/oomfleet/internal/test/, desc: *tests}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator/internal/toyfleet, desc: *tests}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator/internal/test/toyfleet, desc: *tests}
             - {pkg: github.com/anishathalye/porcupine, desc: *tests}
             - {pkg: github.com/chromedp/, desc: *tests}
             - {pkg: go.uber.org/goleak, desc: *tests}
@@ -75,7 +75,7 @@ linters:
             - $all
             - "!${base-path}/{agent/gpu,coordinator/api,internal/memory/fit,internal/queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
             - "!${base-path}/internal/{base/atomicfile,tools/table,bundled/natsserver,bundled/s3server}/*.go"
-            - "!${base-path}/{cmd/internal/check,internal/security/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
+            - "!${base-path}/{cmd/internal/check,internal/security/sandbox,coordinator/internal/test/coordinatortest,internal/test}/**"
             - "!$test"
           deny:
             - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
@@ -137,7 +137,7 @@ linters:
       - {linters: [forbidigo], path: '_test\.go$|test/|^cmd/internal/check/|/(fleetsim|fleetbench)/', text: 'context\.|fmt\.Print|a pure package'}
       - {linters: [forbidigo], path: ^cmd/(fleetctl|oomfleet-s3)/, text: 'context\.'}
       - linters: [forbidigo]
-        path-except: ^(proto|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|tools|internal/(advice|envelope|growth|inventory|largest|remedy))|internal/(answers|memory|job/(memorymodel|reach|recording)|tools/(lengthfile|memprofile|runtable|timeline)))/
+        path-except: ^(proto|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|tools|internal/(advice|formulas/envelope|jobs/growth|inventory))|internal/(answers|memory|job/(memorymodel|reach|recording)|tools/(lengthfile|memprofile|runtable|timeline)))/
         text: a pure package
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 

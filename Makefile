@@ -57,8 +57,8 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
-SLOWEST := ./storage/raftnode ./coordinator/internal/toyfleet ./cmd/fleetctl ./internal/queue/natsq ./coordinator/api \
-	./cmd/internal/devfleet ./coordinator/internal/oracle ./coordinator/internal/histories
+SLOWEST := ./storage/raftnode ./coordinator/internal/test/toyfleet ./cmd/fleetctl ./internal/queue/natsq ./coordinator/api \
+	./cmd/internal/devfleet ./coordinator/internal/test/oracle ./coordinator/internal/test/histories
 test: ## the quick tests, with one whole fleet; no GPU, no Docker
 	. .ci/env; go test -vet=off $(TESTFLAGS) $(SLOWEST) ./...
 
@@ -122,7 +122,7 @@ bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas:
 		fi; \
 		exit $$status; \
 	fi; \
-	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./coordinator/internal/fleetbench \
+	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./coordinator/internal/test/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW)) \
 		$(if $(SETTINGS),-settings '$(SETTINGS)')
 
@@ -159,8 +159,8 @@ gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch an
 	mv $(GPU_FILE).part $(GPU_FILE); echo "measured into $(GPU_FILE)"; \
 	if [ $$code -eq 3 ]; then echo "some cells failed; the file says which and why" >&2; fi
 
-sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (coordinator/internal/fleetsim/doc.go)
-	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./coordinator/internal/fleetsim \
+sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (coordinator/internal/test/fleetsim/doc.go)
+	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./coordinator/internal/test/fleetsim \
 		-args -seed $(SEED) -n $(N) -faults '$(or $(FAULTS),all)' -cells $(or $(CELLS),0) -agents $(or $(AGENTS),0)
 
 chaos: ## 200 cells while processes are killed, paused and cut off at random; failover times; readers of a growing job; also SEED=n

@@ -35,8 +35,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oomfleet/oomfleet/coordinator/dispatch"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
-	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"

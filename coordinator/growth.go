@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/growth"
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/growth"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/proto"

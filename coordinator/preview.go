@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
-	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/revision"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"

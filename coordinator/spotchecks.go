@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
-	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
+	"github.com/oomfleet/oomfleet/coordinator/internal/access/ownership"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"

@@ -30,17 +30,17 @@ func namedTests() map[string][3]string {
 
 		"fleetctl dev --agent virtual":  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
 		"go test ./coordinator/predict": {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
-		"go test ./coordinator/internal/toyfleet -v -run LargestRandomInput": {
-			"../../coordinator/internal/toyfleet", "TestTrustedCapsHoldTheLargestRandomInput", "func ",
+		"go test ./coordinator/internal/test/toyfleet -v -run LargestRandomInput": {
+			"../../coordinator/internal/test/toyfleet", "TestTrustedCapsHoldTheLargestRandomInput", "func ",
 		},
-		"go test -tags long ./coordinator/internal/zoo -v -run '^TestZoo$'": {
-			"../../coordinator/internal/zoo", "TestZoo", "func ",
+		"go test -tags long ./coordinator/internal/test/zoo -v -run '^TestZoo$'": {
+			"../../coordinator/internal/test/zoo", "TestZoo", "func ",
 		},
-		"go test -tags long ./coordinator/internal/zoo -v -run '^TestLeapingWorkspaces$'": {
-			"../../coordinator/internal/zoo", "TestLeapingWorkspaces", "func ",
+		"go test -tags long ./coordinator/internal/test/zoo -v -run '^TestLeapingWorkspaces$'": {
+			"../../coordinator/internal/test/zoo", "TestLeapingWorkspaces", "func ",
 		},
-		"go test ./coordinator/internal/envelope": {
-			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
+		"go test ./coordinator/internal/formulas/envelope": {
+			"../../coordinator/internal/formulas/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
 		},
 		"fleetctl internal virtual": { // the same virtual GPU; no test runs this command
 			fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
+	"github.com/oomfleet/oomfleet/coordinator/internal/access/ownership"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 

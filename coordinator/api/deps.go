@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/internal/healthcheck"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/healthcheck"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/health"

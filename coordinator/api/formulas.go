@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
-	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"

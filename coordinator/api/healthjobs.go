@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"

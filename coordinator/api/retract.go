@@ -7,7 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
+	"github.com/oomfleet/oomfleet/coordinator/internal/access/ownership"
 )
 
 // Heal is the body of a request to record missing traces again.

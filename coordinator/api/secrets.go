@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
+	"github.com/oomfleet/oomfleet/coordinator/internal/access/ownership"
 	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
 )

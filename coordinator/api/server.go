@@ -13,10 +13,10 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
-	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
-	"github.com/oomfleet/oomfleet/coordinator/internal/hidden"
-	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
+	"github.com/oomfleet/oomfleet/coordinator/internal/access/redact"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/internal/status/health"
@@ -63,7 +63,7 @@ type server struct {
 	Deps
 	proxy        *http.Client
 	rules        rules
-	secrets      hidden.Tracker
+	secrets      redact.Tracker
 	watchers     chan struct{} // a slot for each
 	tally        registry.Tally
 	subjects     quota.Index

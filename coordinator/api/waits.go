@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/sweepstate"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
-	"github.com/oomfleet/oomfleet/coordinator/internal/fitting"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/envelope"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/fitting"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
-	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/envelope"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/phasefit"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"

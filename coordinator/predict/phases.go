@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/phasefit"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/memory/fit"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/envelope"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"

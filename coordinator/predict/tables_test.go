@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/envelope"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/workloads"
 	"github.com/oomfleet/oomfleet/proto"
@@ -28,7 +28,7 @@ type table struct {
 }
 
 func readTable(t *testing.T, job string, chunk, shortest int) table {
-	text, err := os.ReadFile("../internal/envelope/testdata/" + job + ".txt")
+	text, err := os.ReadFile("../internal/formulas/envelope/testdata/" + job + ".txt")
 	if err != nil {
 		t.Fatal(err)
 	}

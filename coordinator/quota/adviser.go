@@ -17,7 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/remedy"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/remedy"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/advicetest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/cover"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/cover"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

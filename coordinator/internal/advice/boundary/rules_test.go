@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/boundary"
-	"github.com/oomfleet/oomfleet/coordinator/internal/advicetest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

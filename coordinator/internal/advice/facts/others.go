@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/lift"
-	"github.com/oomfleet/oomfleet/coordinator/internal/advicetest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"

@@ -3,7 +3,7 @@ package models_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/advicetest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"
 )

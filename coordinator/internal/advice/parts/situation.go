@@ -6,7 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
