@@ -13,43 +13,21 @@ import (
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated tables in docs/reference, and the copies in pages")
-
-const manual = "../../../docs/reference"
+var update = flag.Bool("update", false, "rewrite the generated tables in docs/reference")
 
 func TestPagesAreCurrent(t *testing.T) {
-	files, err := filepath.Glob(manual + "/*.md")
-	if err != nil || len(files) == 0 {
-		t.Fatal("found no pages", err)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
+	for _, topic := range Topics() {
+		page := fillTables(t, topic.markdown)
+		if page == topic.markdown {
+			continue
+		}
+
+		file := filepath.Join("../../../docs/reference", topic.Name+".md")
+		if !*update {
+			t.Errorf("a table in %s is out of date: run go generate ./cmd/internal/reference", file)
+		} else if err := os.WriteFile(file, []byte(page), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		page := fillTables(t, string(text))
-		requireText(t, file, page)
-		requireText(t, filepath.Join("pages", filepath.Base(file)), page)
-	}
-	for _, topic := range Topics() {
-		if _, err := os.Stat(filepath.Join(manual, topic.Name+".md")); err != nil {
-			t.Errorf("delete pages/%s.md: %v", topic.Name, err)
-		}
-	}
-}
-
-func requireText(t *testing.T, file, want string) {
-	t.Helper()
-	got, err := os.ReadFile(file)
-	if err == nil && string(got) == want {
-		return
-	}
-	if !*update {
-		t.Errorf("%s is out of date: edit only docs/reference, and run go generate ./cmd/internal/reference", file)
-		return
-	}
-	if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -1,21 +1,18 @@
 // Package reference gives fleetctl the pages of docs/reference, laid out for a terminal.
 //
-// Edit the pages in docs/reference, and then run `go generate ./cmd/internal/reference`. That fills in the tables
-// that come from the code, and copies the pages to the folder pages, since Go embeds only files below a package.
-// A test fails while a table or a copy is out of date.
+// Some tables in those pages come from the code. `go generate ./cmd/internal/reference` fills them in, and a test
+// fails while one is out of date.
 //
 // Start reading at Topics.
 package reference
 
 import (
-	"embed"
 	"strings"
+
+	manual "github.com/oomfleet/oomfleet/docs/reference"
 )
 
 //go:generate go test -run TestPagesAreCurrent . -update
-
-//go:embed pages/*.md
-var pages embed.FS
 
 // Topic is one page of the reference.
 type Topic struct {
@@ -27,10 +24,10 @@ type Topic struct {
 
 // Topics returns every page, in the order of their names.
 func Topics() []Topic {
-	files, _ := pages.ReadDir("pages") // embedded, so reading cannot fail
+	files, _ := manual.Pages.ReadDir(".") // embedded, so reading cannot fail
 	var topics []Topic
 	for _, file := range files {
-		text, _ := pages.ReadFile("pages/" + file.Name())
+		text, _ := manual.Pages.ReadFile(file.Name())
 		markdown := string(text)
 		heading, _, _ := strings.Cut(markdown, "\n")
 		topics = append(topics, Topic{

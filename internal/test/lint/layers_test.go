@@ -11,7 +11,7 @@ import (
 // layers has the project's folders, the lowest first. A package may import from its own folder and from the rows
 // before its own. docs/design.md says what each is for.
 var layers = [][]string{
-	{"internal/base", "formula", "deploy"},
+	{"internal/base", "formula", "deploy", "docs/reference"},
 	{"internal/security"},
 	{"proto"},
 	{"internal/memory", "internal/status"},

@@ -47,9 +47,6 @@ var read = sync.OnceValues(func() (*tree, error) {
 // skipped reports whether a folder holds nothing of the project's own.
 func skipped(folder string) bool {
 	hidden := strings.HasPrefix(path.Base(folder), ".") && folder != ".ci"
-	if folder == "cmd/internal/reference/pages" {
-		return true // generated copies of docs/reference
-	}
 	return hidden || folder == "bin" || folder == "dist" || path.Base(folder) == "__pycache__"
 }
 
