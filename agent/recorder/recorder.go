@@ -32,7 +32,7 @@ var script string
 
 // Files are the Python files by name, to be written into a folder of their own.
 func Files() map[string]string {
-	return map[string]string{"sitecustomize.py": CapHook(), "recorder.py": runner.InlineShared(inlineParts(script))}
+	return map[string]string{"sitecustomize.py": CapHook(), "recorder.py": runner.Inline(script, hookParts)}
 }
 
 // Order is what is to be recorded of a program.

@@ -1,7 +1,7 @@
 // Package runner owns the line protocol between an agent and its runner, the
 // process that really runs a workload, and holds the Python runner itself
-// (runner.py). It refuses to start a process or to judge what an event means:
-// package agent/child runs runners, package agent/sim is the simulated one.
+// (runner.py and its modules). It refuses to start a process or to judge what an event
+// means: package agent/child runs runners, package agent/sim is the simulated one.
 //
 // A CUDA context that has failed once is not to be trusted, so each run has a fresh
 // process. Most of what goes wrong in a fleet goes wrong around that process, so the
@@ -75,11 +75,6 @@
 // Start reading at Request, then Event.
 package runner
 
-import (
-	_ "embed"
-	"strings"
-)
-
 // VirtualOption is the environment entry that tells the Python runner that its GPU is virtual.
 const VirtualOption = "OOMFLEET_VIRTUAL_AGENT=1"
 
@@ -94,49 +89,3 @@ const InspectOption = "--inspect"
 // BecomeWarmOption makes the Python runner a job's warm interpreter. It is followed by a Request as JSON, of which Env,
 // Journal, Launcher and Command count, and by the file of a plan. The command is the interpreter with its options.
 const BecomeWarmOption = "--become-warm"
-
-//go:embed runner.py
-var script string
-
-//go:embed oomfleet_gpu.py
-var shared string
-
-//go:embed oomfleet_inputs.py
-var inputWatch string
-
-//go:embed oomfleet_warm.py
-var warmStart string
-
-//go:embed oomfleet_departures.py
-var departures string
-
-//go:embed oomfleet_errors.py
-var errorWatch string
-
-// Script returns the Python runner's source text, which needs no other file.
-func Script() string {
-	whole := inlineModule(script, "oomfleet_departures", departures)
-	warmAlone := inlineModule(warmStart, "oomfleet_departures", "") // the runner has that already
-	return InlineShared(inlineModule(whole, "oomfleet_warm", warmAlone))
-}
-
-// InlineShared replaces a Python script's one-line imports from oomfleet_gpu and
-// oomfleet_inputs with the texts of those modules.
-func InlineShared(script string) string {
-	script = inlineModule(script, "oomfleet_inputs", inputWatch)
-	return InlineErrorWatch(inlineModule(script, "oomfleet_gpu", shared))
-}
-
-// InlineErrorWatch does the same for oomfleet_errors.
-func InlineErrorWatch(script string) string {
-	return inlineModule(script, "oomfleet_errors", errorWatch)
-}
-
-func inlineModule(script, name, text string) string {
-	before, rest, found := strings.Cut(script, "\nfrom "+name+" import ")
-	if !found {
-		return script
-	}
-	_, after, _ := strings.Cut(rest, "\n")
-	return before + "\n" + text + after
-}

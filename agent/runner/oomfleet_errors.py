@@ -1,4 +1,4 @@
-# Finds refusals of memory that reach the job as another error than OutOfMemoryError. InlineErrorWatch puts this text
+# Finds refusals of memory that reach the job as another error than OutOfMemoryError. Inline puts this text
 # into the runner, the recorder and the cap's hook, so it works from Python 3.7 on and imports next to nothing.
 
 import sys

@@ -1,5 +1,5 @@
 # What runner.py and recorder.py share: NVML, the memory fraction and the allocator's counters.
-# InlineShared puts this text in the place of their import of it, so that each ships as one file.
+# Inline puts this text in the place of their import of it, so that each ships as one file.
 
 import contextlib
 import ctypes

@@ -44,6 +44,7 @@ func TestWorkloadsLieInTheirFolder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command(cmp.Or(os.Getenv("PYTHON"), "python3"), "-c",
 				"import runner, sys\ntry: runner.own_workload(sys.argv[1])\nexcept Exception as e: print('refused', e)\nelse: print('taken')", name)
+			cmd.Dir = dir
 			cmd.Env = append(os.Environ(), "PYTHONPATH="+folder+":"+dir, "OOMFLEET_WORKLOADS="+c.folder)
 			out, err := cmd.CombinedOutput()
 			if err != nil || strings.HasPrefix(string(out), "taken") != c.ok {
