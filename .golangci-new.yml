@@ -7,7 +7,7 @@ run:
   allow-parallel-runners: true
 
 issues:
-  new-from-rev: 1070fbed # 0.14.0
+  new-from-rev: 2cbe8a32 # 0.15.0
   max-issues-per-linter: 0
   max-same-issues: 0
   uniq-by-line: false

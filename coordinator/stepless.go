@@ -11,24 +11,16 @@ import (
 
 // outdateStepless puts the results of users' jobs out of date if their recordings do not show which sizes the jobs have
 // reached. Their answers are not trusted either way, but from now on --remeasure and rollout policies measure them
-// again. That would be in vain before all coordinators and the agents of their GPU model and driver are upgraded.
+// again. That waits until an agent of their GPU model and driver is online.
 func (t *jobTerm) outdateStepless(ctx context.Context, agents map[proto.Pool][]proto.AgentInfo) error {
 	view := t.registry.View()
-	if !view.CanStore(registry.FeatureSteps) {
-		return nil
-	}
-	isOlder := func(a proto.AgentInfo) bool { return !a.FindsSteps }
-	canMeasure := map[proto.Pool]bool{}
-	for pool, online := range agents {
-		canMeasure[pool] = !slices.ContainsFunc(online, isOlder)
-	}
 	maps.DeleteFunc(t.stepless, func(key registry.Key, _ bool) bool {
 		r := t.records.Get(key)
 		return r.FindRecordingWithoutSteps().Index < view.Inventory.Increases.NewestOf(key.Origin, &r.Cell).Index
 	})
 	var due []registry.Key
 	for key := range t.stepless {
-		if canMeasure[poolOfRecord(t.records.Get(key))] {
+		if _, isOnline := agents[poolOfRecord(t.records.Get(key))]; isOnline {
 			due = append(due, key)
 		}
 	}

@@ -40,7 +40,7 @@ func (c *Coordinator) keepStoreMarked(ctx context.Context) error {
 	var due time.Time
 	for ctx.Err() == nil {
 		view := c.registry.View()
-		// A new cluster first has to learn who its members are, and what they can store.
+		// A new cluster first has to learn who its members are.
 		if len(view.Sweeps) > 0 || time.Since(began) > c.cfg.AuditEvery {
 			c.nameFleet(ctx, view)
 		}
@@ -64,7 +64,7 @@ func (c *Coordinator) keepStoreMarked(ctx context.Context) error {
 func (i identity) isNews(last identity) bool { return i.id != "" && i != last }
 
 func (c *Coordinator) nameFleet(ctx context.Context, view registry.View) {
-	if view.FleetID != "" || len(view.Members) == 0 || !view.CanStore(registry.FeatureFleetID) {
+	if view.FleetID != "" || len(view.Members) == 0 {
 		return
 	}
 	name := &registry.NameFleet{ID: view.SuggestFleetID(rand.Text())}

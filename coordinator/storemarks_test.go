@@ -26,7 +26,13 @@ type markingFleet struct {
 	stop  func()
 }
 
-func newMarkingFleet(t *testing.T, folder string, format int) markingFleet {
+func newMarkingFleet(t *testing.T, folder string) markingFleet {
+	m := newFleetWithoutMembers(t, folder)
+	m.announce(t)
+	return m
+}
+
+func newFleetWithoutMembers(t *testing.T, folder string) markingFleet {
 	driver, err := dir.New(folder)
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +42,6 @@ func newMarkingFleet(t *testing.T, folder string, format int) markingFleet {
 	if m.Coordinator, err = New(Config{}, deps); err != nil {
 		t.Fatal(err)
 	}
-	m.announce(t, format)
 	ctx, cancel := context.WithCancel(t.Context())
 	var duty sync.WaitGroup
 	duty.Go(func() { m.keepStoreMarked(ctx) }) //nolint:errcheck // it returns none
@@ -48,8 +53,8 @@ func newMarkingFleet(t *testing.T, folder string, format int) markingFleet {
 	return m
 }
 
-func (m markingFleet) announce(t *testing.T, format int) {
-	member := registry.Member{ID: "a", API: "http://a", CommandVersion: format}
+func (m markingFleet) announce(t *testing.T) {
+	member := registry.Member{ID: "a", API: "http://a", CommandVersion: registry.NewestCommandVersion()}
 	command := registry.Command{Version: 1, SetMember: &registry.SetMember{Member: member}}
 	if _, err := m.fleet.registry.Propose(t.Context(), command); err != nil {
 		t.Fatal(err)
@@ -92,8 +97,8 @@ func (m markingFleet) expectToShareWith(t *testing.T, other markingFleet) {
 func TestNoFleetDeletesAnothersTraces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := t.TempDir()
-		staging := newMarkingFleet(t, folder, registry.NewestCommandVersion())
-		production := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		staging := newMarkingFleet(t, folder)
+		production := newMarkingFleet(t, folder)
 		staging.expectMarks(t, time.Minute)
 		staging.fleet.submit(staging.Coordinator, "[128]")
 		production.fleet.submit(production.Coordinator, "[128]")
@@ -130,18 +135,18 @@ func TestNoFleetDeletesAnothersTraces(t *testing.T) {
 func TestARestoredFleetTakesOverTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := t.TempDir()
-		lost := newMarkingFleet(t, folder, registry.NewestCommandVersion()-1)
+		lost := newFleetWithoutMembers(t, folder) // so it gets no id yet
 		lost.fleet.submit(lost.Coordinator, "[128]")
 		lost.expectMarks(t, time.Minute)
-		beforeUpgrade := lost.fleet.registry.View()
-		lost.announce(t, registry.NewestCommandVersion())
+		withoutID := lost.fleet.registry.View()
+		lost.announce(t)
 		<-time.After(time.Second)
 		lost.expectMarks(t, 0, lost.id())
 		lost.stop()
 
 		last := lost.id()
-		for _, backup := range []registry.View{lost.fleet.registry.View(), beforeUpgrade} {
-			emptied := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		for _, backup := range []registry.View{lost.fleet.registry.View(), withoutID} {
+			emptied := newMarkingFleet(t, folder)
 			emptied.expectMarks(t, time.Minute, last)
 			if others := emptied.OtherFleets(); !slices.Equal(others, []string{last}) {
 				t.Errorf("before the restore, the other fleets are %q", others)
@@ -165,10 +170,10 @@ func TestARestoredFleetTakesOverTheStore(t *testing.T) {
 func TestAFleetAndItsRestoredCopyKeepEachOthersTraces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := t.TempDir()
-		production := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		production := newMarkingFleet(t, folder)
 		production.fleet.submit(production.Coordinator, "[128]")
 		<-time.After(time.Second)
-		staging := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		staging := newMarkingFleet(t, folder)
 		if err := staging.fleet.registry.Restore(production.fleet.registry.View()); err != nil {
 			t.Fatal(err)
 		}
@@ -184,7 +189,7 @@ func TestAFleetAndItsRestoredCopyKeepEachOthersTraces(t *testing.T) {
 func TestHealMakesNoStoreInAFolderThatIsNotMounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := filepath.Join(t.TempDir(), "traces")
-		m := newMarkingFleet(t, folder, registry.NewestCommandVersion())
+		m := newMarkingFleet(t, folder)
 		m.fleet.submit(m.Coordinator, "[128]")
 		if err := errors.Join(os.RemoveAll(folder), os.Mkdir(folder, 0o755)); err != nil {
 			t.Fatal(err)

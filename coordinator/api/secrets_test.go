@@ -40,7 +40,7 @@ func (f *teamFleet) sweepWithSecrets() (digest proto.Digest) {
 }
 
 func TestNoRouteServesAStoredCredential(t *testing.T) {
-	f := newTeamFleet(t, registry.NewestCommandVersion())
+	f := newTeamFleet(t)
 	digest := f.sweepWithSecrets()
 	fill := strings.NewReplacer("{id}", "gated", "{digest}", string(digest), "{lengths}", "128,256",
 		"{cell}", string(f.machine.View().Sweeps["gated"].Cells[0]), "/v1/watch", "/v1/watch?since=0&follow=false")
@@ -76,7 +76,7 @@ func TestNoRouteServesAStoredCredential(t *testing.T) {
 }
 
 func TestAQuestionMayNameACredentialOrWhatStandsForIt(t *testing.T) {
-	f := newTeamFleet(t, registry.NewestCommandVersion())
+	f := newTeamFleet(t)
 	f.sweepWithSecrets()
 	for value, isFound := range map[string]bool{"hunter2": true, "[secret]": true, "another": false} {
 		query := url.Values{"env": {"DTYPE=half", "HF_TOKEN=" + value}}
@@ -97,7 +97,7 @@ func TestAWatchEndsWithItsToken(t *testing.T) {
 		"a lower role": {change: func(h *api.Holder) { h.Role = api.RoleJob }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newTeamFleet(t, registry.NewestCommandVersion())
+			f := newTeamFleet(t)
 			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, f.url+"/v1/watch", nil)
 			f.must(err)
 			request.Header.Set("Authorization", "Bearer "+f.tokens["read"])

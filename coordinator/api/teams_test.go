@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,10 +29,27 @@ type teamFleet struct {
 	file    keyring
 	tokens  map[string]string
 	holders map[string]api.Holder
+	// dropsTeams makes it store sweeps and imports as releases up to 0.14.0 did.
+	dropsTeams atomic.Bool
+}
+
+type teamReplica struct {
+	replica
+	dropsTeams *atomic.Bool
+}
+
+func (r teamReplica) Propose(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
+	if r.dropsTeams.Load() && cmd.AddSweep != nil {
+		cmd.AddSweep.Team = ""
+	}
+	if r.dropsTeams.Load() && cmd.SetCoefficients != nil {
+		cmd.SetCoefficients.Team = ""
+	}
+	return r.replica.Propose(ctx, cmd)
 }
 
 // newTeamFleet has the teams a and b. a-2 has replaced the token a, and b is a team by its name alone.
-func newTeamFleet(t *testing.T, format int) *teamFleet {
+func newTeamFleet(t *testing.T) *teamFleet {
 	f := &teamFleet{cluster: newCluster(t), file: keyring{path: filepath.Join(t.TempDir(), "tokens")},
 		tokens: map[string]string{}, holders: map[string]api.Holder{}}
 	f.addToken("a", api.RoleWrite, "")
@@ -40,7 +59,7 @@ func newTeamFleet(t *testing.T, format int) *teamFleet {
 	f.addToken("read", api.RoleRead, "a")
 	f.addToken("job", api.RoleJob, "a")
 	for _, id := range []string{"n1", "n2"} {
-		node := replica{f.cluster, id}
+		node := teamReplica{replica{f.cluster, id}, &f.dropsTeams}
 		deps := coordinator.Deps{Registry: node, Queue: f.queue, Traces: f.traces}
 		service, err := coordinator.New(coordinator.Config{}, deps)
 		f.must(err)
@@ -52,9 +71,9 @@ func newTeamFleet(t *testing.T, format int) *teamFleet {
 		server := httptest.NewServer(handler)
 		t.Cleanup(server.Close)
 		f.url = server.URL
-		f.apply(registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: id, API: server.URL}}})
+		member := registry.Member{ID: id, API: server.URL, CommandVersion: registry.NewestCommandVersion()}
+		f.apply(registry.Command{SetMember: &registry.SetMember{Member: member}})
 	}
-	f.upgradeTo(format)
 	return f
 }
 
@@ -62,13 +81,6 @@ func (f *teamFleet) must(err error) {
 	f.Helper()
 	if err != nil {
 		f.Fatal(err)
-	}
-}
-
-func (f *teamFleet) upgradeTo(format int) {
-	for _, member := range f.machine.View().Members {
-		member.CommandVersion = format
-		f.apply(registry.Command{SetMember: &registry.SetMember{Member: member}})
 	}
 }
 
@@ -163,7 +175,7 @@ func TestWhoMayUseEachRouteThatWrites(t *testing.T) {
 		"POST /v1/cluster/join":            admins,
 		"POST /v1/cluster/remove":          admins,
 	}
-	f := newTeamFleet(t, registry.NewestCommandVersion())
+	f := newTeamFleet(t)
 	sweep := f.submit("a", 128)
 	if got := f.as("a", http.MethodPost, "/v1/coefficients", f.importBody(func(*proto.Group) {})); got.status != 200 {
 		t.Fatal(got.body)
@@ -196,7 +208,7 @@ func TestWhoMayUseEachRouteThatWrites(t *testing.T) {
 }
 
 func TestAJobsTokenReadsOnlyQuotasAndFormulas(t *testing.T) {
-	f := newTeamFleet(t, registry.NewestCommandVersion())
+	f := newTeamFleet(t)
 	open := []string{"/healthz", "/readyz", "/v1/formula", "/v1/coefficients"}
 	for _, route := range f.listRoutes() {
 		path, isRead := strings.CutPrefix(route, "GET ")
@@ -212,7 +224,7 @@ func TestAJobsTokenReadsOnlyQuotasAndFormulas(t *testing.T) {
 }
 
 func TestATeamHasItsOwnNames(t *testing.T) {
-	f := newTeamFleet(t, registry.NewestCommandVersion())
+	f := newTeamFleet(t)
 	f.submit("a", 128)
 	f.submit("admin", 256)
 	f.submit("a", 384) // the admin has not taken it
@@ -237,8 +249,8 @@ func TestATeamHasItsOwnNames(t *testing.T) {
 }
 
 func TestWhoOwnsWhatWasStoredWithoutATeam(t *testing.T) {
-	const withoutTeams = 13
-	f := newTeamFleet(t, withoutTeams)
+	f := newTeamFleet(t)
+	f.dropsTeams.Store(true)
 	cancel := f.submit("a", 128) + "/cancel"
 	f.addSweep("nobodys", proto.OriginMeasured, cell(64))
 	imported := f.importBody(func(*proto.Group) {})
@@ -250,10 +262,10 @@ func TestWhoOwnsWhatWasStoredWithoutATeam(t *testing.T) {
 	}
 	want(200, "a", "/v1/coefficients", imported)
 	if f.machine.View().TeamOfMatrix(proto.OriginMeasured, "test") != "" {
-		t.Fatal("a team was stored, which an older coordinator cannot read")
+		t.Fatal("a team was stored")
 	}
 	want(403, "b", cancel, "")
-	f.upgradeTo(registry.NewestCommandVersion())
+	f.dropsTeams.Store(false)
 	want(403, "b", cancel, "")
 	want(200, "b", "/v1/sweeps/nobodys/cancel", "")
 
@@ -272,7 +284,7 @@ func TestWhoOwnsWhatWasStoredWithoutATeam(t *testing.T) {
 }
 
 func TestAReportedSizeBelongsToTheTeamsOfItsJob(t *testing.T) {
-	f := newTeamFleet(t, registry.NewestCommandVersion())
+	f := newTeamFleet(t)
 	f.submit("a", 128)
 	size := cell(200, func(c *proto.Cell) { c.Workload.Name = "mine:run" })
 	f.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "reported-size-1", Name: "reported-size", By: "b",

@@ -69,7 +69,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 	held, leftOut := 0, 0
 	cells := pr.readCells(b.Inputs)
 	noise := facts.FindNoise(slices.Values(cells))
-	adapts := mayLeaveOutWorkspaces(cells) && pr.Registry.View().CanStore(registry.FeatureLeaps)
+	adapts := mayLeaveOutWorkspaces(cells)
 	for _, in := range b.Inputs {
 		rec, err := pr.readInput(ctx, in, held)
 		switch {

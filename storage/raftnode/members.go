@@ -35,7 +35,7 @@ const (
 	StateSame MemberState = "same"
 	// StateDiffers is other content at the same entry: an alarm.
 	StateDiffers MemberState = "differs"
-	// StateUnknown is for members that do not answer, are at another entry or run release 0.14.0, and
+	// StateUnknown is for members that do not answer or are at another entry, and
 	// where a hash takes longer than an answer waits for it.
 	StateUnknown MemberState = "unknown"
 )
@@ -117,7 +117,7 @@ func (n *Node) look(ctx context.Context, m *Member, own nodeStatus) {
 		}
 		if theirs.Applied == own.Applied {
 			switch {
-			case theirs.Hash == "" || own.Hash == "": // late, or of release 0.14.0
+			case theirs.Hash == "" || own.Hash == "": // late
 			case theirs.Hash == own.Hash:
 				m.State = StateSame
 			default:

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 // until it is stopped, and no further one starts.
 func TestNothingIsWrittenBesideACoordinatorThatIsTooOld(t *testing.T) {
 	t.Parallel()
-	const advice = "coordinator n3 runs a release older than 0.14.0"
+	const advice = "coordinator n3 runs a release older than 0.15.0"
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
 		cfgs[i].keep = hasty
@@ -44,16 +43,5 @@ func TestNothingIsWrittenBesideACoordinatorThatIsTooOld(t *testing.T) {
 	until(t, "the trouble is over", func() bool { return l.trouble() == "" })
 	if err := CheckPeers(patient(t), cfgs[0]); err != nil {
 		t.Errorf("a start without the old one gives %v", err)
-	}
-}
-
-// Release 0.14.0 has the format's number in its hashes, and would report a member with any other as damaged.
-func TestHashesAreNotComparedWithThoseOf014(t *testing.T) {
-	t.Parallel()
-	text := must(json.Marshal(nodeStatus{Hash: "new"}))(t)
-	var theirs nodeStatus
-	err := json.Unmarshal([]byte(`{"state_hash":"old"}`), &theirs)
-	if err != nil || theirs.Hash != "" || strings.Contains(string(text), "state_hash") {
-		t.Errorf("this build sends %s, and reads %q (%v)", text, theirs.Hash, err)
 	}
 }

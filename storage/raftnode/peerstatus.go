@@ -47,7 +47,7 @@ type nodeStatus struct {
 	Leader  string        `json:"leader"`
 	Formed  bool          `json:"formed"` // it has a list of members
 	Applied uint64        `json:"applied_index"`
-	Hash    string        `json:"hash"` // at Applied; empty where it is late. 0.14.0 hashes otherwise, in "state_hash"
+	Hash    string        `json:"hash"` // at Applied; empty where it is late
 	Age     time.Duration `json:"age_ns"`
 	Ready   bool          `json:"ready"`
 	// Applies is the newest command version of its build.

@@ -16,8 +16,5 @@ func (c Command) evidence() proto.Evidence {
 	return c.TakeResult.Result.Evidence
 }
 
-// inventory returns the command's update of the inventory, or the zero value.
-func (c Command) inventory() UpdateInventory { return *cmp.Or(c.UpdateInventory, &UpdateInventory{}) }
-
 // jobs returns the command's update of the jobs, or the zero value.
 func (c Command) jobs() UpdateJobs { return *cmp.Or(c.UpdateJobs, &UpdateJobs{}) }

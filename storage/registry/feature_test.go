@@ -2,6 +2,7 @@ package registry
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -33,12 +34,49 @@ func viewWithMember(format int) View {
 	return View{Members: map[string]Member{"new": newest, "other": {CommandVersion: format}}}
 }
 
+// addMadeUpFeatures gives the table a further format until the test ends, so that its rules are tested even right after
+// a release, when it is empty. Such a test must not be parallel.
+func addMadeUpFeatures(t *testing.T) {
+	released := features
+	t.Cleanup(func() { features = released })
+
+	format := NewestCommandVersion() + 1
+	features = append(slices.Clip(features), feature{
+		name: "needed", format: format,
+		inCommand: func(c Command) bool { return c.jobs().Sweep != nil },
+		inView:    func(v View) bool { return v.FleetID != "" },
+	}, feature{
+		name: "optional", format: format,
+		inCommand: func(c Command) bool { return c.evidence().Runs != 0 },
+		drop:      func(c *Command) { edit(&c.TakeResult).Result.Evidence.Runs = 0 },
+	})
+}
+
 func TestAFeatureWaitsForAllMembers(t *testing.T) {
+	addMadeUpFeatures(t)
 	for format, want := range map[int]bool{0: false, 5: false, OldestPeerFormat: false, NewestCommandVersion(): true} {
 		v := viewWithMember(format)
-		_, err := v.Prepare(Command{NameFleet: &NameFleet{}})
-		if got := v.CanStore(FeatureFleetID); got != want || errors.Is(err, ErrOldMember) == want {
+		_, err := v.Prepare(Command{UpdateJobs: &UpdateJobs{Sweep: &AddSweep{}}})
+		if got := v.CanStore("needed"); got != want || errors.Is(err, ErrOldMember) == want {
 			t.Errorf("with a member of format %d, CanStore is %t and Prepare gives %v", format, got, err)
+		}
+
+		result := proto.Result{Evidence: proto.Evidence{Runs: 2}}
+		got, err := v.Prepare(Command{TakeResult: &TakeResult{Result: result}})
+		if isKept := got.evidence().Runs != 0; err != nil || isKept != want {
+			t.Errorf("with a member of format %d, the optional part is kept: %t (%v)", format, isKept, err)
+		}
+	}
+}
+
+// An old coordinator could not read the snapshot that a restore sends it.
+func TestANewerSnapshotWaitsForAllMembers(t *testing.T) {
+	addMadeUpFeatures(t)
+	for format, want := range map[int]error{OldestPeerFormat: ErrOldMember, NewestCommandVersion(): nil} {
+		v := viewWithMember(format)
+		v.FleetID = "fleet"
+		if err := v.ReadableByMembers(); !errors.Is(err, want) {
+			t.Errorf("with a member of format %d: %v, want %v", format, err, want)
 		}
 	}
 }
@@ -52,7 +90,7 @@ func TestPrepareRequestsTodaysRulesWhateverMembersHaveAnnounced(t *testing.T) {
 	allRules := AddSweep{Remeasure: true, MergeEqual: true, OpensOnlyChanges: true, SparesOtherTorch: true}
 	own := []proto.Cell{{Workload: proto.Workload{Name: "job"}.WithCommand("train")}}
 	for _, c := range []struct{ given, want Command }{
-		{Command{Settle: &Settle{}}, Command{Settle: &Settle{}, CarryRuns: true, CarrySpread: true}},
+		{Command{Settle: &Settle{}}, Command{Settle: &Settle{}, CarryRuns: true, CarrySpread: true, KeepLate: true}},
 		{Command{AddSweep: &AddSweep{}}, Command{AddSweep: &AddSweep{OpensOnlyChanges: true}}},
 		{again, Command{AddSweep: &allRules}},
 		{
@@ -69,12 +107,8 @@ func TestPrepareRequestsTodaysRulesWhateverMembersHaveAnnounced(t *testing.T) {
 			v.History = map[GroupKey][]*CoefficientSet{full: make([]*CoefficientSet, HistoryLimit)}
 			before := toJSON(c.given)
 			got, err := v.Prepare(c.given)
-			want := c.want
-			if want.CarryRuns && format >= 14 { // only this rule is too new for the last release
-				want.KeepLate, want.Version = true, 14
-			}
-			if err != nil || toJSON(got) != toJSON(want) {
-				t.Errorf("under format %d, got %s (%v), want %s", format, toJSON(got), err, toJSON(want))
+			if err != nil || toJSON(got) != toJSON(c.want) {
+				t.Errorf("under format %d, got %s (%v), want %s", format, toJSON(got), err, toJSON(c.want))
 			}
 			if toJSON(c.given) != before {
 				t.Errorf("the caller's command %s was changed", before)

@@ -8,18 +8,18 @@ import (
 
 // TestGate: nothing is proposed that a member's build would stop at.
 func TestGate(t *testing.T) {
-	old, current := Member{ID: "b", CommandVersion: 13}, Member{ID: "a", CommandVersion: 14}
+	old, current := Member{ID: "b", CommandVersion: 14}, Member{ID: "a", CommandVersion: 15}
 	silent, stopped := Member{ID: "c"}, Member{ID: "d", CommandVersion: 5}
 	for name, tc := range map[string]struct {
 		needs   int
 		members map[string]Member
 		blocks  string
 	}{
-		"oldest version, all builds":  {13, map[string]Member{"a": current, "b": old, "c": silent, "d": stopped}, ""},
-		"newer version, all upgraded": {14, map[string]Member{"a": current}, ""},
-		"newer version, one old":      {14, map[string]Member{"a": current, "b": old}, "b supports up to 13"},
-		"newer version, one silent":   {14, map[string]Member{"a": current, "c": silent}, "c supports up to 13"},
-		"nobody has announced":        {13, nil, ""},
+		"oldest version, all builds":  {14, map[string]Member{"a": current, "b": old, "c": silent, "d": stopped}, ""},
+		"newer version, all upgraded": {15, map[string]Member{"a": current}, ""},
+		"newer version, one old":      {15, map[string]Member{"a": current, "b": old}, "b supports up to 14"},
+		"newer version, one silent":   {15, map[string]Member{"a": current, "c": silent}, "c supports up to 14"},
+		"nobody has announced":        {14, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			version, err := gate(tc.needs, tc.members)

@@ -53,16 +53,3 @@ func (v View) FindIgnoring(variable string, sweeps []proto.MatrixID) (ignoring I
 	}
 	return ignoring
 }
-
-func ignoresVariables(c Command) bool {
-	hasList := func(add *AddSweep) bool { return add != nil && len(add.IgnoreEnv) > 0 }
-	return hasList(c.AddSweep) || hasList(c.jobs().Sweep)
-}
-
-func isCredential(v proto.WithheldVariable) bool { return v.Credential }
-
-// dropCredentials leaves them out altogether, since each would be a doubt without its mark.
-func dropCredentials(c *Command) {
-	habits := &edit(&c.TakeResult).Result.Evidence.Habits
-	habits.Withheld = slices.DeleteFunc(slices.Clone(habits.Withheld), isCredential)
-}

@@ -3,7 +3,7 @@ package registry
 import "github.com/oomfleet/oomfleet/proto"
 
 // lacksSteps reports whether a run is the recording of a user's job that does not show which sizes the job has reached.
-// Agents up to 0.14.0 make such recordings, and a coordinator of such a release keeps the steps from being stored.
+// Agents up to 0.14.0 made such recordings, and a coordinator of such a release kept the steps from being stored.
 func (r *Record) lacksSteps(run *Run) bool {
 	isRecording := run.Kind == proto.TaskRecord && run.Outcome.Verdict() == proto.VerdictPass
 	isReplay := r.Key.Origin == proto.OriginSimulated && run.Stack.GPUKind() != proto.GPUVirtual
@@ -20,5 +20,3 @@ func (r *Record) FindRecordingWithoutSteps() (last *Run) {
 	}
 	return last
 }
-
-func isForSteps(i Increase) bool { return i.ForSteps }

@@ -12,5 +12,3 @@ func (r *Record) OwnSettings() string {
 
 // ReplayedCell returns the cell with the allocator settings that were in force. It is for replays, and has another id.
 func (r *Record) ReplayedCell() proto.Cell { return r.Cell.WithOwnSettings(r.OwnSettings()) }
-
-func dropOwnSettings(c *Command) { edit(&c.TakeResult).Result.Evidence.Meters.OwnSettings = "" }

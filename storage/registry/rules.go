@@ -13,6 +13,7 @@ func requestRules(c *Command, v View) {
 	requestComparesSizes(c)
 	c.CarryRuns = c.MayLoseRuns()
 	c.CarrySpread = c.MayLoseRuns()
+	c.KeepLate = c.MayLoseRuns()
 }
 
 // requestKeepAll waits until KeepAll makes a difference.

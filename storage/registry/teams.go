@@ -2,7 +2,6 @@ package registry
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -61,28 +60,4 @@ func (m *Machine) claimImportLocked(cmd *SetCoefficients) {
 		claimed.Team = cmd.Team
 		own(m, &m.v.Coefficients)[cmd.Key] = &claimed
 	}
-}
-
-func hasTeam(c Command) bool {
-	isOwned := func(add *AddSweep) bool { return add != nil && add.Team != "" }
-	isOwnedImport := c.SetCoefficients != nil && c.SetCoefficients.Team != ""
-	return isOwned(c.AddSweep) || isOwned(c.jobs().Sweep) || isOwnedImport
-}
-
-func dropTeam(c *Command) {
-	if c.AddSweep != nil {
-		edit(&c.AddSweep).Team = ""
-	}
-	if c.jobs().Sweep != nil {
-		edit(&edit(&c.UpdateJobs).Sweep).Team = ""
-	}
-	if c.SetCoefficients != nil {
-		edit(&c.SetCoefficients).Team = ""
-	}
-}
-
-func (v View) hasImportWithTeam() bool {
-	isOwned := func(set *CoefficientSet) bool { return set.Team != "" }
-	return hasValue(v.Coefficients, isOwned) ||
-		hasValue(v.History, func(sets []*CoefficientSet) bool { return slices.ContainsFunc(sets, isOwned) })
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// lastRelease is the commit of release 0.14.0.
-const lastRelease = "1070fbed"
+// lastRelease is the commit of release 0.15.0.
+const lastRelease = "2cbe8a32"
 
 // askedLengths are those whose caps a client asks for during the upgrade. Some are swept, and some lie in between.
 const askedLengths = "[128, 160, 192, 256, 333, 384]"

@@ -61,7 +61,7 @@ func (c *differences) compare(r *toyfleet.Rig, questions []question) {
 		return got
 	}
 	for _, q := range questions {
-		old := ask(c.builds.old, askOldBuild(q.path))
+		old := ask(c.builds.old, q.path+withEstimates)
 		now := ask(c.builds.now, q.path+withEstimates)
 		c.count(r.T.Name(), q, old, now)
 

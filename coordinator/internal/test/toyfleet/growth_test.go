@@ -1,6 +1,7 @@
 package toyfleet
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -115,7 +116,8 @@ func TestGrowthBesideACoordinatorOfTheLastRelease(t *testing.T) {
 
 	var snapshot strings.Builder
 	r.Must(r.Replica.View().WriteSnapshot(&snapshot))
-	if header, _, _ := strings.Cut(snapshot.String(), "\n"); !strings.Contains(header, `"version":13`) {
+	header, _, _ := strings.Cut(snapshot.String(), "\n")
+	if !strings.Contains(header, `"version":`+strconv.Itoa(LastReleaseFormat)) {
 		t.Errorf("the old coordinator cannot read the snapshot: %s", header)
 	}
 }

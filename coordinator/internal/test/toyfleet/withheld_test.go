@@ -1,7 +1,6 @@
 package toyfleet
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 var (
@@ -137,22 +135,10 @@ func TestListingSomeOfManyVariablesDoesNotHideTheRest(t *testing.T) {
 	}
 }
 
-func TestACredentialIsNoDoubtEvenBesideAnOlderCoordinator(t *testing.T) {
+func TestACredentialIsNoDoubt(t *testing.T) {
 	t.Parallel()
 	token := proto.WithheldVariable{Name: "HF_TOKEN", Private: true, Credential: true}
-	for _, format := range []int{LastReleaseFormat, registry.NewestCommandVersion()} {
-		r := lookUp(NewToyRig(t, sim.Driver), map[proto.WithheldVariable]int{token: 1})
-		r.Must(r.SetMember("other", format))
-		r.SweepToy(plainMatrix)
-		wantTrust(r, betweenSizes)
-	}
-}
-
-func TestTheListOfVariablesWaitsForAllCoordinators(t *testing.T) {
-	t.Parallel()
-	r := NewToyRig(t, sim.Driver)
-	r.Must(r.SetMember("old", LastReleaseFormat))
-	if _, err := r.Leader.Submit(t.Context(), ignoring(plainMatrix, "DTYPE")); !errors.Is(err, registry.ErrOldMember) {
-		t.Errorf("got %v", err)
-	}
+	r := lookUp(NewToyRig(t, sim.Driver), map[proto.WithheldVariable]int{token: 1})
+	r.SweepToy(plainMatrix)
+	wantTrust(r, betweenSizes)
 }
