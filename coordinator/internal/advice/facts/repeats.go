@@ -48,16 +48,33 @@ func listRunsUpToResult(r *registry.Record) []registry.Run {
 	return r.Runs
 }
 
-// hasFailedAboveRecording reports whether a run has failed under a cap that the first recording would not have reached.
+// hasFailedAboveRecording reports whether a run has failed under a cap that the first recording would have passed under.
 func hasFailedAboveRecording(r *registry.Record) bool {
 	first := r.Recording()
 	if first == nil || first.Meters.PeakReserved == nil || r.Cell.QuotaKind != proto.QuotaAllocator {
 		return false
 	}
+
+	// The uncapped peak is usually enough. But with expandable segments, PyTorch holds the whole of a request against the
+	// cap, although it maps only the pages that are missing. The replay of the recording knows that.
+	enough := max(*first.Meters.PeakReserved, findReplayedBoundary(r, first))
 	return slices.ContainsFunc(r.Runs, func(run registry.Run) bool {
 		isComparable := run.Stack.Torch == first.Stack.Torch && run.Outcome == proto.OutcomeOOMQuota
-		return isComparable && run.Quota >= *first.Meters.PeakReserved
+		return isComparable && run.Quota >= enough
 	})
+}
+
+// findReplayedBoundary returns the boundary that the replay of a cell's recording gave, or 0 if there was none.
+func findReplayedBoundary(r *registry.Record, recording *registry.Run) proto.Bytes {
+	switch r.PredictedFrom() {
+	case proto.FromRecording:
+		return r.Prediction.Boundary.Boundary
+	case proto.FromProbe:
+		if lesson := r.Prediction.Lesson; recording.Trace != nil && lesson.Trace == recording.Trace.Digest {
+			return lesson.Said.Boundary
+		}
+	}
+	return 0
 }
 
 // hasAllocatedOtherwise reports whether a test run has asked for other blocks than the cell's own recording. If it has
