@@ -268,7 +268,7 @@ func (c *Coordinator) lead(parent context.Context) error {
 	defer c.troubles.over(allParts()...) // another leader knows its own
 	term := c.begin(nil)
 	runs := []func(context.Context) error{term.run, c.intake, term.reports.run, c.retain, c.watchStore, c.watch}
-	runs = append(runs, c.keepStoreMarked)
+	runs = append(runs, c.keepStoreMarked, c.judgeStoredTraining)
 	for _, run := range runs {
 		duties.Go(func() error { return run(ctx) })
 	}

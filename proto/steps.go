@@ -18,6 +18,8 @@ type Steps struct {
 	Kinds []StepKind `json:"kinds,omitempty"`
 	// Rises says that the job would take more memory with more steps.
 	Rises bool `json:"rises,omitempty"`
+	// Settling is empty for a recording of release 0.15.0 until the leader has looked at its trace.
+	Settling Settling `json:"settling,omitempty"`
 }
 
 // AreUneven reports whether the training steps differ in size, or any steps if the job does not train.

@@ -151,7 +151,7 @@ func takeRecording(seen *observed, order recorder.Order) error {
 	hasSteps := order.Inputs && e.Phase == "done"
 	if r.Snapshot == "" {
 		if hasSteps {
-			e.Steps, err = describeSteps(nil, r.Calls)
+			e.Steps, err = describeSteps(nil, r)
 		}
 		return err
 	}
@@ -165,7 +165,7 @@ func takeRecording(seen *observed, order recorder.Order) error {
 		cutAtRefusal(&seen.Observation)
 	}
 	if hasSteps {
-		e.Steps, err = describeSteps(recording, r.Calls)
+		e.Steps, err = describeSteps(recording, r)
 	}
 	return err
 }

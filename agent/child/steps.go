@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,13 +19,13 @@ func wantsSteps(task proto.Task) bool {
 	return task.Kind == proto.TaskRecord && task.Cell.Workload.IsUsersOwn()
 }
 
-// describeSteps takes a recording with its stacks, which may be nil, and the calls of its modules as JSON.
-func describeSteps(rec *trace.Recording, callsText []byte) (*proto.Steps, error) {
-	var calls []recording.Call
-	if err := json.Unmarshal(callsText, &calls); err != nil {
+// describeSteps takes a command's recording with its stacks, which may be nil, and the report of its process.
+func describeSteps(rec *trace.Recording, report recorder.Report) (*proto.Steps, error) {
+	watched := recording.Watched{Optimizers: report.Optimizers}
+	if err := json.Unmarshal(report.Calls, &watched.Calls); err != nil {
 		return nil, fmt.Errorf("read the calls of the job's modules: %w", err)
 	}
-	return recording.DescribeSteps(rec, calls), nil
+	return recording.DescribeSteps(rec, watched), nil
 }
 
 // stepFiles is runner.Request.Steps. It is empty for a run that writes none.
@@ -63,18 +64,23 @@ func (f stepFiles) addTo(e *proto.Evidence) {
 
 // read returns nil if the runner is one that writes no such files.
 func (f stepFiles) read() (*proto.Steps, error) {
-	calls, err := os.ReadFile(string(f) + runner.StepsCalls)
+	text, err := os.ReadFile(string(f) + runner.StepsCalls)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
+	}
+	var watched recording.Watched
+	if err == nil {
+		err = json.Unmarshal(text, &watched)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the calls of the job's modules: %w", err)
 	}
+
 	var rec *trace.Recording
 	if _, err := os.Stat(string(f) + runner.StepsSnapshot); err == nil {
 		if rec, err = trace.Open(string(f)+runner.StepsSnapshot, 0); err != nil {
 			return nil, err
 		}
 	}
-	return describeSteps(rec, calls)
+	return recording.DescribeSteps(rec, watched), nil
 }

@@ -22,6 +22,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 //go:embed sitecustomize.py
@@ -146,6 +147,8 @@ type Report struct {
 	Devices  []Device `json:"devices"`
 	// Calls are those of its outermost modules, if the order asked for them. Package recording reads them.
 	Calls json.RawMessage `json:"calls"`
+	// Optimizers says what its optimizers did, unless the order was for reports alone.
+	Optimizers []proto.Optimizer `json:"optimizers"`
 }
 
 // Activity is what a process did that its allocator's history does not show.

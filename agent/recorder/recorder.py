@@ -29,6 +29,7 @@ from typing import Any
 # isort: off
 from oomfleet_gpu import Card, LargestFall, RaisedOOMs, driver_version, list_cards, read_counters, report_to_agent
 from oomfleet_inputs import InputWatch, snapshot_allocator
+from oomfleet_optimizers import OptimizerWatch
 from oomfleet_weights import WeightsMeter
 
 # isort: on
@@ -206,6 +207,7 @@ class Recorder:
         self.outside = OutsideMeter(torch.cuda)
         self.weights = WeightsMeter(torch) if os.environ.get("OOMFLEET_RECORD_WEIGHTS") else None
         self.inputs = InputWatch(torch)
+        self.optimizers = OptimizerWatch(torch)
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
         self.most: dict[int, dict[str, int]] = {}
         self.most_at_beginning: dict[int, dict[str, int]] | None = None
@@ -235,6 +237,9 @@ class Recorder:
         if os.environ.get("OOMFLEET_RECORD_INPUTS"):
             with contextlib.suppress(AttributeError):  # the job's steps are then read from its stacks alone
                 self.inputs.start()
+        if self.traced:
+            with contextlib.suppress(AttributeError, KeyError):  # its optimizers are then read from its stacks alone
+                self.optimizers.start()
         self.torch.cuda._lazy_call(self.start)
         threading.Thread(target=self.outside.sample_early, daemon=True).start()
 
@@ -395,6 +400,7 @@ class Recorder:
             self.report["exception"], self.report["message"] = type(error).__name__, str(error)[:16000]
         self.report.update(convolutions=self.convolutions, cold_compile=compiled_cold(), ended=time.time())
         self.report["calls"] = list(self.inputs.calls)
+        self.report["optimizers"] = self.optimizers.describe()
         self.count_all()
         self.report["devices"] = [self.device(i) for i in sorted(self.most)]
         if any(most["peak_allocated_bytes"] > self.cap + CAP_SLACK for most in self.most.values()):

@@ -37,7 +37,7 @@ func TestStepsAreFoundOnRealTorch(t *testing.T) {
 	}
 	found := recordSteps(t, "testdata/jobs/steps.py")
 	for name, want := range wants {
-		steps := found[name]
+		steps := found[name].steps
 		if steps == nil || len(steps.Kinds) == 0 {
 			t.Errorf("%s has no steps", name)
 			continue
@@ -50,15 +50,22 @@ func TestStepsAreFoundOnRealTorch(t *testing.T) {
 	}
 }
 
+// recordedJob is what the recorder has made of one process.
+type recordedJob struct {
+	steps     *proto.Steps
+	recording *trace.Recording
+	report    recorder.Report
+}
+
 // recordSteps runs a script that prints a name for each of its processes.
-func recordSteps(t *testing.T, script string) map[string]*proto.Steps {
+func recordSteps(t *testing.T, script string) map[string]recordedJob {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	order := recorder.Order{Answers: t.TempDir(), Stacks: true, Inputs: true}
+	order := recorder.Order{Answers: t.TempDir(), Stacks: true, Inputs: true, Weights: true}
 	var err error
 	order.Hook, err = agentchild.InstallRecorder(filepath.Join(order.Answers, "hook"))
 	must(err)
@@ -72,18 +79,18 @@ func recordSteps(t *testing.T, script string) map[string]*proto.Steps {
 	}
 	reports, err := agentchild.Reports(order.Answers)
 	must(err)
-	found := map[string]*proto.Steps{}
+	found := map[string]recordedJob{}
 	for line := range strings.Lines(string(output)) {
 		var name string
 		var pid int
 		_, err := fmt.Sscan(line, &name, &pid)
 		must(err)
 		report := reports[slices.IndexFunc(reports, func(r recorder.Report) bool { return r.PID == pid })]
-		var calls []recording.Call
-		must(json.Unmarshal(report.Calls, &calls))
+		watched := recording.Watched{Optimizers: report.Optimizers}
+		must(json.Unmarshal(report.Calls, &watched.Calls))
 		rec, err := trace.Open(filepath.Join(order.Answers, report.Snapshot), 0)
 		must(err)
-		found[name] = recording.DescribeSteps(rec, calls)
+		found[name] = recordedJob{recording.DescribeSteps(rec, watched), rec, report}
 	}
 	return found
 }

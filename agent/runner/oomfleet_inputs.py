@@ -23,6 +23,25 @@ def skip_compiling(torch: Any, function: Any) -> None:
         frames.set_code_exec_strategy(function.__code__, strategy)
 
 
+def hide(torch: Any, look: Any) -> Any:
+    """Returns a function that calls look unseen by torch.compile and tensor subclasses, and raises nothing."""
+    core = torch._C
+    set_compiler = core._dynamo.eval_frame.set_eval_frame
+
+    def hidden(*args: Any) -> Any:
+        compiler = set_compiler(None)
+        try:
+            with core.DisableTorchFunction():
+                return look(*args)
+        except Exception:  # noqa: BLE001  the job goes on, and this call is left out
+            return None
+        finally:
+            set_compiler(compiler)
+
+    skip_compiling(torch, hidden)
+    return hidden
+
+
 def snapshot_allocator(torch: Any) -> Any:
     """Returns the allocator's snapshot.
 
@@ -62,7 +81,7 @@ class InputWatch:
     def watch_calls(self, call: Any) -> Any:
         compiler = getattr(self.torch, "compiler", None)
         is_traced = getattr(compiler, "is_dynamo_compiling", None) or self.torch._utils.is_compiling
-        thread, describe, keep = self.thread, self.hide(self.describe), self.hide(self.keep)
+        thread, describe, keep = self.thread, hide(self.torch, self.describe), hide(self.torch, self.keep)
 
         def __call__(module: Any, /, *args: Any, **options: Any) -> Any:
             if is_traced() or getattr(thread, "is_in_module", False):
@@ -79,7 +98,7 @@ class InputWatch:
         return __call__
 
     def watch_resets(self, reset: Any) -> Any:
-        count = self.hide(self.count_allocations)
+        count = hide(self.torch, self.count_allocations)
 
         def reset_and_count(*args: Any) -> None:
             before = count() or 0
@@ -87,24 +106,6 @@ class InputWatch:
             self.forgotten += before - (count() or 0)
 
         return reset_and_count
-
-    def hide(self, look: Any) -> Any:
-        """Returns a function that calls look unseen by torch.compile and tensor subclasses, and raises nothing."""
-        core = self.torch._C
-        set_compiler = core._dynamo.eval_frame.set_eval_frame
-
-        def hidden(*args: Any) -> Any:
-            compiler = set_compiler(None)
-            try:
-                with core.DisableTorchFunction():
-                    return look(*args)
-            except Exception:  # noqa: BLE001  the job goes on, and this call is left out
-                return None
-            finally:
-                set_compiler(compiler)
-
-        skip_compiling(self.torch, hidden)
-        return hidden
 
     def count_allocations(self) -> int:
         """An agent shows a job only one GPU."""

@@ -26,6 +26,7 @@ from oomfleet_gpu import (
     report_to_agent,
 )
 from oomfleet_inputs import InputWatch, snapshot_allocator
+from oomfleet_optimizers import OptimizerWatch
 
 # The first forward pass of a process also loads kernels, for a second or more. A pass shorter than this is timed again.
 REPEAT_BELOW_SECONDS = 20
@@ -282,9 +283,11 @@ def guarded_run(request, run, torch, began):
         torch.cuda.set_per_process_memory_fraction(cap_fraction(request["quota_bytes"], total), 0)
     raised = RaisedOOMs(torch)
     inputs = InputWatch(torch)
+    optimizers = OptimizerWatch(torch)
     if request.get("steps"):
-        with contextlib.suppress(AttributeError):  # the job's steps are then read from its stacks alone
+        with contextlib.suppress(AttributeError, KeyError):  # the job's steps are then read from its stacks alone
             inputs.start()
+            optimizers.start()
     output = workload_of(request["workload"]["name"])(run, torch)
     torch.cuda.synchronize()
     if raised.count(torch.cuda.memory_stats().get("num_ooms", 0)):
@@ -303,7 +306,7 @@ def guarded_run(request, run, torch, began):
     snapshot = take_snapshot(torch)
     truncated = send_trace(torch, run.id, snapshot) if request.get("record") else False
     if request.get("steps"):
-        write_steps(request["steps"], snapshot, inputs.calls)
+        write_steps(request["steps"], snapshot, {"calls": inputs.calls, "optimizers": optimizers.describe()})
     # Only now may the check itself allocate: peaks and trace are taken.
     finite = None if VIRTUAL else all(bool(torch.isfinite(t.detach().cpu()).all()) for t in tensors_of(output) if t.is_floating_point())
     compared = ""
@@ -319,13 +322,13 @@ def guarded_run(request, run, torch, began):
     return 0
 
 
-def write_steps(path: str, snapshot: dict, calls: list) -> None:
+def write_steps(path: str, snapshot: dict, watched: dict) -> None:
     """Writes the files from which the agent reads a function's steps. Without a history there is no snapshot."""
     if any(snapshot.get("device_traces") or ()):
         with open(path + ".pickle", "wb") as binary:
             pickle.dump(snapshot, binary, protocol=4)
     with open(path + ".json", "w", encoding="utf-8") as text:
-        json.dump(calls, text)
+        json.dump(watched, text)
 
 
 def time_second_pass(run: Run, torch: Any) -> "float | None":

@@ -31,6 +31,7 @@ type Command struct {
 	NoteNoFormula    *NoFormula        `json:"note_no_formula,omitempty"`
 	Dismiss          *Dismiss          `json:"dismiss,omitempty"`
 	NameFleet        *NameFleet        `json:"name_fleet,omitempty"`
+	SetSettling      *SetSettling      `json:"set_settling,omitempty"`
 
 	// CarryRuns asks for the rules of version 10: the runs of a measurement that the operation replaces or discards go
 	// on counting, and a rerun replaces a result with "too large" only if that is confirmed.

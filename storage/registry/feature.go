@@ -10,6 +10,11 @@ import (
 // Feature names something that a coordinator of the last release cannot store. The table in features.go lists them all.
 type Feature string
 
+// The features that other code asks for. The rest have their names only in the table.
+const (
+	FeatureSettling Feature = "whether training has settled"
+)
+
 // feature is an entry of the table. Any of its functions may be nil.
 type feature struct {
 	name Feature

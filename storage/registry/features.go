@@ -9,4 +9,15 @@ const oldestPeerRelease = "0.15.0"
 
 // features has what was added to the stored formats after OldestPeerFormat, oldest first. CONTRIBUTING.md says how to
 // add an entry. Functions that are too long for a line stand beside their feature.
-var features = []feature{}
+var features = []feature{
+	{
+		name: FeatureSettling, format: 15,
+		inCommand: func(c Command) bool { return hasSettling(c.evidence().Steps) },
+		drop:      dropSettling,
+		inRun:     func(r *Run) bool { return hasSettling(r.Steps) },
+	},
+	{
+		name: "judgements of stored training", format: 15,
+		inCommand: func(c Command) bool { return c.SetSettling != nil },
+	},
+}

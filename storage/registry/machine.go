@@ -96,6 +96,7 @@ func (c Command) operations() []func(*Machine) Reply {
 		operation(c.Dismiss, (*Machine).dismissLocked),
 		operation(c.NoteBackup, (*Machine).noteBackupLocked),
 		operation(c.NameFleet, (*Machine).nameFleetLocked),
+		operation(c.SetSettling, (*Machine).setSettlingLocked),
 	)
 }
 

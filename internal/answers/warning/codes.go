@@ -84,7 +84,11 @@ func Definitions() []Definition {
 		{ChangedByOutput, unchecked, "files that one run left or removed changed what the next one allocated"},
 		{SameAtAllSizes, unchecked, "the job allocates the same at all of its swept sizes"},
 		{UnusedSize, unchecked, "the length or the batch size has no effect on the job's allocations"},
-		{FellShort, unchecked, "in a recording of this size or one around it, the job's inputs did not reach the size"},
+		{
+			FellShort, unchecked,
+			"in a recording of this size or one around it, the job's inputs did not reach the size, or it trained " +
+				"for too few steps",
+		},
 		{WithheldVariable, unchecked, "the job looks up a variable that its agent has and does not pass on"},
 		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},
 

@@ -21,6 +21,9 @@ func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 		steps = "the job's training steps"
 	}
 	where := fmt.Sprintf("at length %d and batch %d", short.SeqLen, short.Batch)
+	if short.Settling != "" {
+		return describeUnsettled(where, short.Settling)
+	}
 	if short.IsOfBatch {
 		return newf(warning.FellShort, "%s, %s had at most %d inputs in a batch, so a real run may need far more: "+
 			"give it enough inputs for full batches in the sweep, and submit its matrix again",
@@ -38,6 +41,24 @@ func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 	return newf(warning.FellShort, "%s, %s %s, so a real run may need far more: for the sweep, have it pad every "+
 		"input to the full length, %s, and submit its matrix again; if it never takes longer inputs, sweep only the "+
 		"lengths that it reaches", where, steps, howFar, howToPad)
+}
+
+// describeUnsettled is for a job that has trained for too few steps.
+func describeUnsettled(where string, settling proto.Settling) warning.Warning {
+	const sweepMore = "sweep more steps, so that the optimizer updates the weights at least twice, each time after " +
+		"a whole cycle of gradient accumulation, and submit its matrix again"
+
+	switch settling {
+	case proto.NeverStepped:
+		return newf(warning.FellShort, "%s, the job made an optimizer that never took a step, so a real run may need "+
+			"far more: %s; if the job never trains, have it make no optimizer", where, sweepMore)
+	case proto.SeemsUnsettled:
+		return newf(warning.FellShort, "%s, an earlier release recorded the job, and the recording seems to end "+
+			"before a whole training step ran beside the optimizer's state, so a real run may need far more: %s; if "+
+			"it took that many already, submit the matrix with --remeasure", where, sweepMore)
+	}
+	return newf(warning.FellShort, "%s, the job ended before a whole training step ran beside its optimizer's state, "+
+		"so a real run may need far more: %s", where, sweepMore)
 }
 
 // LacksSteps is for a job whose recordings were made without a look at its steps.

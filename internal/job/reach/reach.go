@@ -10,6 +10,8 @@
 // Steps with equal inputs of the full length may still work on only a part of them, which shows in their bytes. And a
 // few training steps say too little about other tokens whose length varies, such as the labels of a translation.
 //
+// A training job has also fallen short, whatever its shapes, if its recording ends before its memory has settled.
+//
 // The package is pure. Start reading at FindShortfalls.
 package reach
 
@@ -38,6 +40,8 @@ type Shortfall struct {
 	// IsOfOtherTokens says that it has the length, but saw too few of some other tokens whose length varies, such as
 	// its labels. Reached is then the longest of those.
 	IsOfOtherTokens bool
+	// Settling is set if the job has trained for too few steps. The fields above then say nothing of its inputs.
+	Settling proto.Settling
 }
 
 // FindShortfalls returns one for each cell of a job in which no recording has reached the size, sorted by size.
@@ -62,6 +66,10 @@ func FindShortfalls(cells []Cell, takesLength bool) (shortfalls []Shortfall) {
 
 // judge returns the first shortfall of one recording.
 func (j *job) judge(cell Cell, steps *proto.Steps) (_ Shortfall, isShort bool) {
+	if steps.Settling.FallsShort() {
+		return Shortfall{SeqLen: cell.SeqLen, Batch: cell.Batch, Trains: true, Settling: steps.Settling}, true
+	}
+
 	kinds := lists.Map(steps.Kinds, func(k proto.StepKind) kind { return j.open(cell, k) })
 	trains := slices.ContainsFunc(kinds, func(k kind) bool { return k.Trains })
 	lengthIsOfReply := slices.ContainsFunc(kinds, kind.writesLength)

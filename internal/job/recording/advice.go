@@ -36,7 +36,7 @@ type Advice struct {
 // CapCaveat says what the cap is limited to; empty if it is safe for later runs.
 func (a *Advice) CapCaveat() string {
 	switch {
-	case a.ColdCompile || a.Growth != nil || a.EndsAtFirstUpdate():
+	case a.ColdCompile || a.Growth != nil || a.EndsBeforeSettling():
 		return "enough for this run only: see the warning"
 	case a.MayMeetLargerStep():
 		return "not safe for larger batches than were recorded: see the warning"
@@ -48,8 +48,10 @@ func (a *Advice) CapCaveat() string {
 	return ""
 }
 
-// EndsAtFirstUpdate reports whether the recording ends before any step ran beside the optimizer's state.
-func (a *Advice) EndsAtFirstUpdate() bool { return slices.Contains(a.Warnings, firstUpdateWarning) }
+// EndsBeforeSettling reports whether the recording ends before a whole training step ran beside the optimizer's state.
+func (a *Advice) EndsBeforeSettling() bool {
+	return slices.Contains(a.Warnings, tooFewStepsWarning) || slices.Contains(a.Warnings, neverSteppedWarning)
+}
 
 // MayMeetLargerStep reports whether a longer run probably has a step that the cap does not cover.
 func (a *Advice) MayMeetLargerStep() bool { return a.Spread != nil && a.Spread.LargerStepChance > 0 }
@@ -121,8 +123,8 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 	if !slices.Contains(a.Warnings, generationWarning) && a.Evidence.Need() > 0 && len(r.Guessed()) == 0 && slices.ContainsFunc(h.ops, generates) {
 		a.Warnings = append(a.Warnings, generationWarning)
 	}
-	if a.Evidence.Need() > 0 && r.endsAtFirstUpdate() {
-		a.Warnings = append(a.Warnings, firstUpdateWarning)
+	if warning := r.describeSettling(h); warning != "" && a.Evidence.Need() > 0 {
+		a.Warnings = append(a.Warnings, warning)
 	}
 	if a.ColdCompile = *r.hints.ColdCompile; a.ColdCompile {
 		a.Warnings = append(a.Warnings, ColdCompileWarning)

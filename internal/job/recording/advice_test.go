@@ -187,7 +187,7 @@ func TestOneOptimizerStepIsNotEnough(t *testing.T) {
 		}
 	}
 	rec.Events = rec.Events[:end]
-	if first := analyze(t, rec); len(whole.Warnings) > 0 || !slices.Contains(first.Warnings, firstUpdateWarning) {
+	if first := analyze(t, rec); len(whole.Warnings) > 0 || !slices.Contains(first.Warnings, tooFewStepsWarning) {
 		t.Errorf("whole run: %q; first step: %q", whole.Warnings, first.Warnings)
 	}
 }

@@ -31,6 +31,8 @@ type stack struct {
 	inModule bool
 	// generates says that it passes through the generate method of transformers.
 	generates bool
+	// makesState says that one of PyTorch's optimizers makes its state there.
+	makesState bool
 }
 
 func isInTorch(f snapshot.Frame, folder string) bool {
@@ -56,6 +58,7 @@ func readStack(site *snapshot.Site, callers *snapshot.StackTable) *stack {
 		}
 		s.usesWeights = s.usesWeights || isInTorch(f, "nn/modules/linear.py") || isInTorch(f, "nn/modules/conv.py")
 		s.generates = s.generates || strings.HasSuffix(f.File, "transformers/generation/utils.py")
+		s.makesState = s.makesState || createsOptimizerState(f)
 		s.inModule = s.inModule || isInTorch(f, "nn/modules/")
 		if s.line.File == "" {
 			s.hasNoLoop = s.hasNoLoop || s.usesWeights || f.Function == "compile_wrapper"

@@ -131,8 +131,8 @@ func (r *Run) judge(q cardQuestion) (Verdict, string) {
 		return Unknown, "the recording does not show all that the job needs"
 	case q.Cap+sizing.OutsidePyTorch.Fixed() > q.room:
 		return Barely, card + " has room for this run, but not for the margin"
-	case q.EndsAtFirstUpdate():
-		return Yes, card + " has room for this one step; later ones need more"
+	case q.EndsBeforeSettling():
+		return Yes, card + " has room for the recorded steps; later ones need more"
 	case q.isOther:
 		return Yes, card + "; assumes an empty GPU, and has a margin because the job ran on another model"
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
@@ -17,6 +18,8 @@ type Hints struct {
 	ColdCompile *bool `json:"cold_compile,omitempty"`
 	// ReadCardMemory is whether the job asked how much memory the GPU has.
 	ReadCardMemory *bool `json:"read_card_memory,omitempty"`
+	// Optimizers says what the job's optimizers did.
+	Optimizers []proto.Optimizer `json:"optimizers,omitempty"`
 	// HandledOOMs says that no out-of-memory error reached Python: cuDNN handled them.
 	HandledOOMs bool `json:"handled_ooms,omitempty"`
 	// Failed says that the job ended with an error, Stopped that it was told to end early.

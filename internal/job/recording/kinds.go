@@ -23,6 +23,12 @@ type Call struct {
 	Inputs []proto.StepInput `json:"inputs"`
 }
 
+// Watched is what the runner or the recorder has noted of a job, beside its allocations.
+type Watched struct {
+	Calls      []Call            `json:"calls"`
+	Optimizers []proto.Optimizer `json:"optimizers"`
+}
+
 // step is one step of a job, with the calls that it makes.
 type step struct {
 	calls []Call
@@ -36,9 +42,9 @@ type step struct {
 
 // DescribeSteps sums up the steps of a run by their kinds. They are those that Run.Analyze finds. Where the recording
 // is nil or incomplete, or shows none, each call is taken for a step.
-func DescribeSteps(rec *trace.Recording, calls []Call) *proto.Steps {
-	h, steps := findStepsOrCalls(rec, calls)
-	described := &proto.Steps{}
+func DescribeSteps(rec *trace.Recording, watched Watched) *proto.Steps {
+	h, steps := findStepsOrCalls(rec, watched.Calls)
+	described := &proto.Steps{Settling: h.judgeSettling(watched.Optimizers)}
 	varies := map[*loop]bool{}
 	var replies []*loop
 	for _, kind := range sortIntoKinds(steps) {

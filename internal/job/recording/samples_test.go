@@ -37,7 +37,7 @@ func trainAndWrite(t *testing.T, trainingSteps int, leak proto.Bytes) *proto.Ste
 		j.free(j.alloc(512))
 	}
 	rec, _ := j.record(t, "", allocator.Limit{})
-	return DescribeSteps(rec, calls)
+	return DescribeSteps(rec, Watched{Calls: calls})
 }
 
 func TestASampleDoesNotMakeATrainingJobRise(t *testing.T) {

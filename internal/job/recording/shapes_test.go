@@ -29,7 +29,7 @@ func TestWhichAxesOfAJobsInputsVary(t *testing.T) {
 		"lengths first":          {shapes{{140, 16}, {301, 16}, {96, 16}}, []int{301, 16}, []int{0}},
 		"training that grows":    {shapes{{1, 7}, {1, 8}, {1, 9}, {1, 10}}, []int{1, 10}, []int{1}},
 	} {
-		steps := DescribeSteps(nil, callsOf(true, c.shapes...))
+		steps := DescribeSteps(nil, Watched{Calls: callsOf(true, c.shapes...)})
 		want := []proto.StepInput{{Name: "0.ids", IsInteger: true, Shape: c.largest, Varying: c.varying}}
 		if got := steps.Kinds[0].Inputs; !reflect.DeepEqual(got, want) || steps.Rises {
 			t.Errorf("%s: got %+v", name, steps)
@@ -42,7 +42,7 @@ func TestTheTokensOfAReplyAreOneStep(t *testing.T) {
 		"with a cache": {{2, 30}, {2, 1}, {2, 1}, {2, 1}, {2, 50}, {1, 1}},
 		"without":      {{2, 30}, {2, 31}, {2, 32}, {2, 33}, {2, 50}, {2, 51}},
 	} {
-		steps := DescribeSteps(nil, callsOf(false, shapes...))
+		steps := DescribeSteps(nil, Watched{Calls: callsOf(false, shapes...)})
 		want := proto.StepKind{
 			Module: "Net", Count: 2, Tokens: 4, WithPrompt: 52,
 			Inputs: []proto.StepInput{{Name: "0.ids", IsInteger: true, Shape: []int{2, 50}, Varying: []int{1}}},
@@ -67,7 +67,7 @@ func TestStepsWithEqualInputsDifferByTheirBytes(t *testing.T) {
 
 func TestTrainingAndEvaluationAreDifferentKinds(t *testing.T) {
 	calls := append(callsOf(true, [2]int{16, 301}), callsOf(false, [2]int{8, 512}, [2]int{8, 512})...)
-	steps := DescribeSteps(nil, calls)
+	steps := DescribeSteps(nil, Watched{Calls: calls})
 	if len(steps.Kinds) != 2 || steps.Kinds[0].Inputs[0].Shape[1] != 301 || steps.Rises {
 		t.Errorf("got %+v", steps)
 	}

@@ -3,39 +3,12 @@ package recording
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
-
-const firstUpdateWarning = "the recording ends after the optimizer's first step, which created its state. " +
-	"Later steps need more memory: record at least two"
-
-// endsAtFirstUpdate reports whether an optimizer created its state after the last backward
-// pass, whose allocations have no Python stack.
-func (r *Run) endsAtFirstUpdate() bool {
-	if r.stacks == nil {
-		return false
-	}
-	seen, created := map[*snapshot.Site]bool{}, false
-	for i, e := range slices.Backward(r.stacks.Events) {
-		switch site := r.stacks.SiteAt(i); {
-		case e.Action != allocator.Alloc || seen[site]:
-		case site == nil:
-			return created && i >= r.gaps.Before
-		default:
-			seen[site], created = true, created || slices.ContainsFunc(site.Frames(), createsOptimizerState)
-		}
-	}
-	return false
-}
-
-func createsOptimizerState(f snapshot.Frame) bool {
-	return f.Function == "_init_group" && strings.Contains(f.Short().File, "torch/optim/")
-}
 
 // findKeepingLine returns the line whose blocks pile up most during a loop, or "". A line's
 // first such step does not count, because optimizer state is created once.

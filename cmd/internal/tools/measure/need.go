@@ -97,6 +97,7 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	}
 	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
 		HandledOOMs: d.OOMs > 0 && child.Failure(r) == "", Virtual: r.Driver == virtualgpu.Driver}
+	hints.Optimizers = r.Optimizers
 	hints.Guessed, hints.GuessEffects = of.describeGuesses()
 	of.addWorkspaceHints(&hints)
 	hints.OtherValuesBoundary = of.tested.boundaries[findProcess(of.reports, r, d)]

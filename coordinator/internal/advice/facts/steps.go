@@ -14,11 +14,14 @@ type stepTraits struct {
 	// hasSteps says that one of them has found some, and lacksSteps that one was made without looking for them.
 	hasSteps, lacksSteps           bool
 	rises, writesSamples, isUneven bool
+	// isUnsettled says that one of them ends before the job's training has settled.
+	isUnsettled bool
 }
 
 func (f *Fact) readStepTraits() (t stepTraits) {
 	for _, steps := range f.listSteps() {
 		t.hasSteps = t.hasSteps || len(steps.Kinds) > 0
+		t.isUnsettled = t.isUnsettled || steps.Settling.FallsShort()
 		t.rises = t.rises || steps.Rises
 		t.writesSamples = t.writesSamples || reach.WritesSamples(steps)
 		t.isUneven = t.isUneven || steps.AreUneven()
@@ -83,7 +86,8 @@ func (t *Table) StepReach() StepReach {
 
 func (t *Table) findStepReach() (r StepReach) {
 	var cells []reach.Cell
-	for f := range t.Cells.Select(Filter{Domain: Everywhere(), Test: func(t *Traits) bool { return t.hasSteps }}) {
+	canBeJudged := func(t *Traits) bool { return t.hasSteps || t.isUnsettled }
+	for f := range t.Cells.Select(Filter{Domain: Everywhere(), Test: canBeJudged}) {
 		cells = append(cells, reach.Cell{SeqLen: f.SeqLen, Batch: f.Batch, Recordings: f.listSteps()})
 	}
 	command, isCommand := t.Group.Workload.Command()

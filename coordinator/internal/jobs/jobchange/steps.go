@@ -8,6 +8,9 @@ func UsableSteps(sent *proto.Steps) *proto.Steps {
 		return nil
 	}
 	usable := &proto.Steps{Rises: sent.Rises}
+	if sent.Settling.IsKnown() {
+		usable.Settling = sent.Settling
+	}
 	for _, kind := range sent.Kinds[:min(len(sent.Kinds), proto.MaxStepKinds)] {
 		inputs := kind.Inputs[:min(len(kind.Inputs), proto.MaxStepInputs)]
 		kind.Module = usableName(kind.Module)

@@ -48,7 +48,7 @@ func (s screen) writeNextStep() {
 		s.writeField("next", "make the job repeatable (same input and seed, nothing left from an earlier run), then measure it again")
 	case s.needsWarmRun():
 		s.writeLine("next", s.measureCommand()+" -- "+jobspec.QuoteCommand(s.job.Command...))
-	case s.first.Result.EndsAtFirstUpdate():
+	case s.first.Result.EndsBeforeSettling():
 		s.writeField("next", "let the job take at least two steps of its optimizer, then measure it again")
 	case s.first.Result.MayMeetLargerStep():
 		r := s.Recommend(s.card)
