@@ -16,27 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// Healing lists what the trace store has lost, and what is done about it.
-type Healing struct {
-	DryRun bool `json:"dry_run"`
-	// Missing counts objects, and Cells lists the cells that need them.
-	Missing int          `json:"missing_objects" doc:"traces and memory models that answers need, and that the trace store lacks"`
-	Cells   []HealedCell `json:"cells" doc:"the finished cells that need them"`
-	Index   uint64       `json:"index"`
-
-	MadeFolder string `json:"made_folder,omitempty" doc:"the trace store's folder, if the leader had to make it anew"`
-}
-
-// HealedCell is a cell whose trace, or the one that it was predicted from, is missing.
-type HealedCell struct {
-	ID      proto.CellID     `json:"id"`
-	Origin  proto.Origin     `json:"origin"`
-	Cell    proto.Cell       `json:"cell" doc:"the cell's workload, GPU, driver and sizes"`
-	Missing []proto.Digest   `json:"missing" doc:"the digests of its missing objects"`
-	Sweeps  []proto.MatrixID `json:"sweeps" doc:"the sweeps that have the cell"`
-	Rerun   bool             `json:"rerun" doc:"whether it is measured again; if not, no online agent can run it"`
-}
-
 // Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it makes a lost
 // bucket anew, and has their cells measured again where an online agent can run them;
 // until then, their present results answer questions. It refuses a folder that holds no store, which may only be

@@ -17,24 +17,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// ImportReply says what an import came to.
-type ImportReply struct {
-	Groups []ImportedGroup `json:"groups"`
-	// Index is the raft index at which all of it holds.
-	Index uint64 `json:"index"`
-}
-
-// ImportedGroup is one set of coefficients that was imported.
-type ImportedGroup struct {
-	Group     proto.Group     `json:"group"`
-	QuotaKind proto.QuotaKind `json:"quota_kind"`
-	Targets   []string        `json:"targets"`
-	// Revision numbers the group's sets; Changed is false when the newest one
-	// was the same already.
-	Revision int  `json:"revision"`
-	Changed  bool `json:"changed"`
-}
-
 // Import commits coefficients that were made elsewhere, one set for each of
 // their groups. They are of origin imported, and so never meet those of this
 // fleet. It fails with a RefusedError, before anything was written, when one of

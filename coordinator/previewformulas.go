@@ -17,17 +17,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// FormulaChange says how a request would change one job's formula for the reserve.
-type FormulaChange struct {
-	Origin    proto.Origin    `json:"origin"`
-	Group     proto.Group     `json:"group" doc:"the job; the driver is all"`
-	QuotaKind proto.QuotaKind `json:"quota_kind"`
-	Rise      proto.Bytes     `json:"rise_bytes" doc:"the most by which the reserve rises at any size"`
-	Fall      proto.Bytes     `json:"fall_bytes" doc:"the most by which the reserve falls at any size"`
-	Before    proto.Domain    `json:"domain_before" doc:"the smallest and largest sizes that the formula covers now"`
-	After     proto.Domain    `json:"domain_after" doc:"the same afterwards; all 0 if no formula is left"`
-}
-
 // previewFormulas fits the formulas that a request would outdate, and compares those for all drivers. It counts the
 // jobs whose fit took too long, or waits for runs or a memory model, in FormulasSkipped.
 func (c *Coordinator) previewFormulas(ctx context.Context, before, after registry.View, out *Preview) error {

@@ -64,29 +64,6 @@ type CollectRequest struct {
 	ForgetFleet string
 }
 
-// Collection is what a look for garbage found and did.
-type Collection struct {
-	DryRun bool `json:"dry_run"`
-	// Before is the time that an object must be older than to be garbage: now
-	// less what is kept, and earlier where reports wait.
-	Before time.Time `json:"before"`
-	// Objects and Size are of all that was seen, Referred how many of them the
-	// registry refers to, Young how many it does not and which are kept.
-	Objects  int         `json:"objects"`
-	Size     proto.Bytes `json:"size_bytes"`
-	Referred int         `json:"referred"`
-	Young    int         `json:"young"`
-	// Garbage is the rest, the first MostGarbage of them; Found counts all.
-	Garbage []trace.StoredObject `json:"garbage"`
-	Found   int                  `json:"found"`
-	Freed   proto.Bytes          `json:"freed_bytes"`
-	// Removed is how many of them are gone; Changed were put again meanwhile.
-	Removed int `json:"removed"`
-	Changed int `json:"changed"`
-	// Index is the log position whose references counted.
-	Index uint64 `json:"index"`
-}
-
 // MostGarbage is how many objects a Collection lists, and removes at once.
 const MostGarbage = 10_000
 
@@ -192,7 +169,7 @@ func (c *Coordinator) collect(ctx context.Context, r CollectRequest) (Collection
 		return Collection{}, err
 	}
 	view := c.registry.View() // after the listing
-	got.sort(all, view)
+	sortObjects(&got, all, view)
 	if r.DryRun {
 		return got, nil
 	}
@@ -202,8 +179,8 @@ func (c *Coordinator) collect(ctx context.Context, r CollectRequest) (Collection
 	return got, c.sweepOut(ctx, &got)
 }
 
-// sort says of each object whether it stays.
-func (got *Collection) sort(all []trace.StoredObject, v registry.View) {
+// sortObjects says of each object whether it stays.
+func sortObjects(got *Collection, all []trace.StoredObject, v registry.View) {
 	got.Index = v.AppliedIndex
 	refers := referred(v)
 	for _, o := range all {

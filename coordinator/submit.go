@@ -65,26 +65,6 @@ type SubmitRequest struct {
 	ReplacePolicy bool
 }
 
-// SubmitReply says what a submission came to.
-type SubmitReply struct {
-	Matrix proto.MatrixRef `json:"matrix"`
-	// New cells were not known before, Known ones are in work, Settled ones
-	// have their result already; together they are the matrix.
-	New     int `json:"new"`
-	Known   int `json:"known"`
-	Settled int `json:"settled"`
-	// Notices are remarks on the file; they stop nothing.
-	Notices matrix.Problems `json:"notices,omitempty"`
-	// Replaced is the sweep whose rollout policy this submission has ended. A notice says so too.
-	Replaced proto.MatrixID `json:"replaced,omitempty" doc:"The sweep whose rollout policy this submission has ended."`
-	// Origin, Runs and Last are set where outdated results are measured again without a matrix.
-	Origin proto.Origin `json:"origin,omitempty" doc:"The origin of the outdated sweep that is measured again."`
-	Runs   int          `json:"runs,omitempty" doc:"About how many runs the sweep takes, check runs included."`
-	Last   bool         `json:"last,omitempty" doc:"No other sweep is out of date."`
-	// Index is the raft index at which all this holds.
-	Index uint64 `json:"index"`
-}
-
 // Submit expands a matrix and commits it as a sweep. Submitting the same matrix
 // twice gives the same sweep and changes nothing, unless it was cancelled in
 // between or the agents' torch was upgraded; the same request is one sweep whatever

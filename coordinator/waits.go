@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -135,37 +134,4 @@ func unsettled(r proto.Report) []proto.Wait {
 	}
 	slices.SortFunc(out, func(a, b proto.Wait) int { return cmp.Or(cmp.Compare(a.GPU, b.GPU), cmp.Compare(a.Driver, b.Driver)) })
 	return out
-}
-
-// Wait is the trouble as a sweep's report has it, with what it costs and what to do.
-func (t Trouble) Wait() proto.Wait {
-	w := proto.Wait{Reason: proto.WaitRefused, Detail: t.Message, Since: t.Since,
-		Message: "the leader cannot use a service that it needs (" + string(t.Part) + ")", Advice: "see the leader's log"}
-	switch t.Part {
-	case PartQueue:
-		w.Message = "NATS cannot store tasks or results"
-		w.Advice = "see the NATS server's log"
-		switch {
-		case t.Code == TroubleOutOfStorage:
-			w.Advice = "free some space on its disk or raise its limits, then restart it unless it is fleetctl queue"
-		case t.Code == TroubleNoLeader:
-			w.Reason = proto.WaitAgentsUnknown
-			w.Message = queue.ErrNoLeader.Error()
-			w.Detail = strings.ReplaceAll(w.Detail, w.Message+": ", "")
-			w.Advice = statustext.CheckQueueMajority
-		case t.Silent:
-			w.Reason = proto.WaitAgentsUnknown
-			w.Message = "NATS does not answer the coordinators, so sweeps wait"
-			w.Advice = "start NATS, or " + statustext.CheckCoordinator
-		}
-	case PartTraces:
-		w.Message = statustext.StoreName + " cannot be read, so cells get no boundaries"
-		w.Cause = proto.StopStore
-		w.Advice = statustext.StoreAdvice(t.Failure)
-	case PartPrograms:
-		w.Message = statustext.StoreName + " takes no memory models, so sweeps need more GPU runs"
-		w.Cause = proto.StopStore
-		w.Advice = statustext.StoreAdvice(t.Failure)
-	}
-	return w
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -31,7 +32,7 @@ type SweepProgress struct {
 }
 
 // FollowUp is what the fleet does after it has measured a reported size.
-type FollowUp = jobstatus.FollowUp
+type FollowUp = apitypes.FollowUp
 
 func (s *server) registerProgress(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "Progress of a sweep, without per-cell results"},

@@ -8,26 +8,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/memory/cards"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Policy is a rollout policy that is in force.
-type Policy struct {
-	// Sweep is the submission that set the policy. Cancelling it ends the policy.
-	Sweep    proto.MatrixRef `json:"sweep" doc:"The submission that set the policy."`
-	Origin   proto.Origin    `json:"origin"`
-	Workload string          `json:"workload"`
-	// GPU is the matrix's target.gpu. It is empty if the policy covers every model, also those that come later.
-	GPU string `json:"gpu,omitempty" doc:"The one GPU model that the policy covers; absent if it covers all."`
-	proto.RolloutPolicy
-	Submitted time.Time `json:"submitted"`
-	By        string    `json:"by,omitempty" doc:"The name of the submitter's token."`
-}
+// The Go client returns these types, and programs know them by these names.
+type (
+	Policy  = apitypes.Policy
+	Blocked = apitypes.Blocked
+)
 
 // DescribePolicy returns the policy that a sweep was submitted with. The sweep must have one.
 func DescribePolicy(s *registry.Sweep) Policy {
@@ -40,11 +33,6 @@ func DescribePolicy(s *registry.Sweep) Policy {
 		}
 	}
 	return p
-}
-
-// Covers reports whether the policy applies to a GPU model, named as its driver names it.
-func (p Policy) Covers(origin proto.Origin, gpu string) bool {
-	return p.Origin == origin && (p.GPU == "" || cards.SameGPU(p.GPU, gpu))
 }
 
 // DescribeCoverage names the GPU models that a policy with this target covers.
@@ -113,23 +101,8 @@ func (p *Policies) updateLocked(v registry.View) {
 	}
 }
 
-// Blocked is a sweep that a rollout policy should start, but has not.
-type Blocked struct {
-	Policy proto.MatrixID `json:"policy"`
-	Stack  proto.Stack    `json:"stack"`
-	Reason string         `json:"reason"`
-	// IsAboutToStart says that nothing is known to hold the sweep up. Only the coordinator knows it.
-	IsAboutToStart bool `json:"-"`
-}
-
 // AboutToStart is the reason of a Blocked sweep that nothing is known to hold up.
 const AboutToStart = "the sweep should start within a minute; if it does not, the leader's log says why"
-
-// String says which policy is blocked on which stack, and why.
-func (b Blocked) String() string {
-	return fmt.Sprintf("The rollout policy %s has not swept the %s (driver %s, torch %s): %s.",
-		b.Policy, b.Stack.GPU, b.Stack.Driver, cmp.Or(b.Stack.Torch, "unknown"), b.Reason)
-}
 
 // DescribeBlocked returns a sentence for each policy, GPU model and reason, however many stacks it holds for.
 func DescribeBlocked(all []Blocked) (sentences []string) {

@@ -81,7 +81,7 @@ func (s *Store) CanaryPut(ctx context.Context, who string) error {
 func (s *Store) CanaryGet(ctx context.Context, who string) error {
 	content := canaryOf(who)
 	want := Info{Size: proto.Bytes(len(content)), SHA256: DigestOf(content)}
-	if _, err := s.verify(ctx, KindCanary.key(want.SHA256), want); err != nil {
+	if _, err := s.verify(ctx, keyOf(KindCanary, want.SHA256), want); err != nil {
 		return fmt.Errorf("read the test object: %w", err)
 	}
 	return nil

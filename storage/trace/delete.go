@@ -13,7 +13,7 @@ func (s *Store) DeleteTrace(ctx context.Context, digest proto.Digest) error {
 	if !ValidDigest(digest) {
 		return nil
 	}
-	if err := s.driver.Delete(ctx, KindTrace.key(digest)); err != nil {
+	if err := s.driver.Delete(ctx, keyOf(KindTrace, digest)); err != nil {
 		return fmt.Errorf("delete trace %s: %w", digest, err)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace/listing"
 )
 
 // RefreshAfter is the age from which an object that is put again is written
@@ -20,43 +21,25 @@ const RefreshAfter = time.Hour
 // listed.
 var ErrChanged = errors.New("the object was rewritten in the meantime, so it is kept")
 
-// ObjectKind says what a stored object is.
-type ObjectKind string
+// These types are described in package listing.
+type (
+	ObjectKind   = listing.ObjectKind
+	StoredObject = listing.StoredObject
+	Upload       = listing.Upload
+)
 
-// The kinds of objects. An upload is one that was begun and never ended.
+// The kinds of objects.
 const (
-	KindTrace    ObjectKind = "trace"
-	KindEvidence ObjectKind = "evidence"
-	KindProgram  ObjectKind = "program"
-	KindCanary   ObjectKind = "canary"
-	KindUpload   ObjectKind = "upload"
+	KindTrace    = listing.KindTrace
+	KindEvidence = listing.KindEvidence
+	KindProgram  = listing.KindProgram
+	KindCanary   = listing.KindCanary
+	KindUpload   = listing.KindUpload
 )
 
 // ObjectKinds lists them.
 func ObjectKinds() []ObjectKind {
 	return []ObjectKind{KindTrace, KindEvidence, KindProgram, KindCanary, KindUpload}
-}
-
-// StoredObject is one object of whatever kind.
-type StoredObject struct {
-	Kind ObjectKind `json:"kind"`
-	Key  string     `json:"key"`
-	// Digest is that of the content; empty for canaries and uploads.
-	Digest proto.Digest `json:"digest,omitempty"`
-	Size   proto.Bytes  `json:"size_bytes"`
-	// Modified is when the object was last put, or the upload begun, by the
-	// store's clock.
-	Modified time.Time `json:"modified"`
-	upload   Upload
-}
-
-// Upload is something that was begun and not ended.
-type Upload struct {
-	// Key is the object's that it was to become; may be empty. ID tells it from
-	// others of the key.
-	Key, ID string
-	Size    proto.Bytes // what has arrived of it; 0 = not known
-	Begun   time.Time
 }
 
 // Uploads is what a Driver may offer beside its contract: a look at what was
@@ -113,7 +96,7 @@ func (s *Store) unfinished(ctx context.Context, yield func(StoredObject, error) 
 			yield(StoredObject{}, fmt.Errorf("list unfinished uploads: %w", err))
 			return
 		}
-		if !yield(StoredObject{Kind: KindUpload, Key: u.Key, Size: u.Size, Modified: u.Begun, upload: u}, nil) {
+		if !yield(listing.DescribeUpload(u), nil) {
 			return
 		}
 	}
@@ -130,7 +113,7 @@ func (s *Store) Remove(ctx context.Context, o StoredObject) error {
 		if !ok {
 			return fmt.Errorf("abort the upload of %s: %w", o.Key, ErrNotFound)
 		}
-		if err := driver.Abort(ctx, o.upload); err != nil {
+		if err := driver.Abort(ctx, o.Upload()); err != nil {
 			return fmt.Errorf("abort the upload of %s: %w", o.Key, err)
 		}
 		return nil

@@ -16,7 +16,7 @@ var affixes = map[ObjectKind][2]string{
 	KindTrace: {"traces/", ".parquet"}, KindEvidence: {"evidence/", ".json"}, KindProgram: {"programs/", ".json"}, KindCanary: {canaryPrefix, ".txt"},
 }
 
-func (k ObjectKind) key(name proto.Digest) string {
+func keyOf(k ObjectKind, name proto.Digest) string {
 	return affixes[k][0] + string(name) + affixes[k][1]
 }
 

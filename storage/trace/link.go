@@ -31,11 +31,11 @@ func (s *Store) Link(ctx context.Context, digest proto.Digest, within time.Durat
 	if !ValidDigest(digest) {
 		return secret.Text{}, 0, fmt.Errorf("link to trace %s: %w: a digest is 64 lower-case hexadecimal digits", digest, ErrNotFound)
 	}
-	info, err := s.driver.Stat(ctx, KindTrace.key(digest))
+	info, err := s.driver.Stat(ctx, keyOf(KindTrace, digest))
 	if err != nil {
 		return secret.Text{}, 0, fmt.Errorf("link to trace %s: %w", digest, err)
 	}
-	link, err := linker.Link(ctx, KindTrace.key(digest), within)
+	link, err := linker.Link(ctx, keyOf(KindTrace, digest), within)
 	if err != nil {
 		return secret.Text{}, 0, fmt.Errorf("link to trace %s: %w", digest, err)
 	}

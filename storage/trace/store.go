@@ -97,7 +97,7 @@ func (s *Store) Describe(ctx context.Context, digest proto.Digest) (ref proto.Tr
 // hashed on the way: the last Read fails with ErrCorrupt, in place of io.EOF,
 // when it is not what the digest says. The caller closes.
 func (s *Store) Open(ctx context.Context, digest proto.Digest) (io.ReadCloser, proto.Bytes, error) {
-	content, info, err := s.open(ctx, digest, KindTrace.key(digest))
+	content, info, err := s.open(ctx, digest, keyOf(KindTrace, digest))
 	if err != nil {
 		return nil, 0, fmt.Errorf("open trace %s: %w", digest, err)
 	}
@@ -119,7 +119,7 @@ func (s *Store) List(ctx context.Context) iter.Seq2[Stored, error] {
 // back counts: servers have cut objects short and acknowledged them.
 func (s *Store) put(ctx context.Context, kind ObjectKind, content []byte) (proto.Digest, error) {
 	digest := DigestOf(content)
-	key, want := kind.key(digest), Info{Size: proto.Bytes(len(content)), SHA256: digest}
+	key, want := keyOf(kind, digest), Info{Size: proto.Bytes(len(content)), SHA256: digest}
 	there, err := s.verify(ctx, key, want)
 	if err == nil && !s.young(there) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) {
 		if err = s.driver.Put(ctx, key, bytes.NewReader(content), want); err == nil {
@@ -154,7 +154,7 @@ func (s *Store) verify(ctx context.Context, key string, want Info) (got Info, er
 
 // get reads an object whole, and hands it to decode.
 func (s *Store) get(ctx context.Context, kind ObjectKind, digest proto.Digest, decode func([]byte) error) error {
-	content, info, err := s.open(ctx, digest, kind.key(digest))
+	content, info, err := s.open(ctx, digest, keyOf(kind, digest))
 	if err == nil {
 		defer content.Close()
 		file := bytes.NewBuffer(make([]byte, 0, info.Size))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
@@ -32,16 +33,8 @@ func needsMoreThan(record *registry.Record, limit proto.Bytes) bool {
 	return max(record.AllocatorNeed(), facts.Read(record).MostTensors()) > limit
 }
 
-// FollowUp is what the fleet does after it has measured a reported size.
-type FollowUp struct {
-	// IsPending says that it has yet to find out whether the whole job has changed, and may then start sweeps.
-	IsPending bool `json:"pending,omitempty" doc:"The fleet is still finding out whether the whole job has changed."`
-	// Sweeps are those that it has started for the workload since, the oldest first.
-	Sweeps []proto.MatrixID `json:"sweeps,omitempty" doc:"The sweeps that the fleet has started for the workload since."`
-}
-
 // FindFollowUp returns zero unless a sweep is that of a reported size.
-func FindFollowUp(v registry.View, sweep *registry.Sweep) (f FollowUp) {
+func FindFollowUp(v registry.View, sweep *registry.Sweep) (f apitypes.FollowUp) {
 	if !sweep.IsForReport() || sweep.Cancelled {
 		return f
 	}

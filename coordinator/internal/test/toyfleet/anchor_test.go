@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
@@ -306,7 +307,7 @@ func TestOneRemeasureFollowsAReportToItsEnd(t *testing.T) {
 // those that have followed it.
 func (r *Rig) followLikeTheCommand(id proto.MatrixID) []proto.MatrixID {
 	r.T.Helper()
-	findFollowUp := func() jobstatus.FollowUp {
+	findFollowUp := func() apitypes.FollowUp {
 		return jobstatus.FindFollowUp(r.Replica.View(), r.Replica.View().Sweeps[id])
 	}
 	for steps := 0; r.IsWaiting(id) || findFollowUp().IsPending; steps++ {
