@@ -118,7 +118,7 @@ type answer struct {
 	Missing      []struct{ Message string }
 	Ambiguous    map[string]string
 	LeftOut      []leftOutItem `json:"left_out"`
-	Code, Cause  string
+	Code         string
 	Message      string
 	TooLow       []tooLowItem `json:"too_low"`
 
@@ -189,11 +189,7 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 // ask asks one coordinator.
 func (c Client) ask(ctx context.Context, server string, q Query) (answer, error) {
 	a, err := c.get(ctx, server+"/v1/coefficients?"+q.encode())
-	switch {
-	case a.Cause == "unknown_parameter" && q.AllowUntrusted: // release 0.14.0 sends estimates anyway
-		q.AllowUntrusted = false
-		return c.ask(ctx, server, q)
-	case a.Code == "not_for_production":
+	if a.Code == "not_for_production" {
 		return a, newUntrustedError(a.Message, a.Reasons, a.TooLow, q)
 	}
 	return a, err

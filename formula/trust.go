@@ -169,8 +169,8 @@ func (f Formula) listWarnings(a answer) []string {
 
 func (f Formula) isLimit() bool { return f.Target == Cap || f.Target == Reserve }
 
-// check returns an error unless a query takes the formula. Coordinators apply the same rule, but one of release 0.14.0
-// sends what is not trusted without being asked.
+// check returns an error unless a query takes the formula. Coordinators apply the same rule, so this is a second guard,
+// except for Query.Strict, which only the client knows.
 func (f Formula) check(a answer, q Query) error {
 	isLifted := func(doubt Reason) bool {
 		isOfImport := q.Origin == imported && doubt.Code == "untested"

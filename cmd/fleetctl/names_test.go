@@ -22,9 +22,6 @@ func countReserves(t *testing.T, document any) (found int) {
 			if name == "reserve_bytes" {
 				found++
 			}
-			if name == "card_bytes" && parts["reserve_bytes"] != part {
-				t.Errorf("card_bytes is %v, but reserve_bytes is %v", part, parts["reserve_bytes"])
-			}
 		}
 	}
 	return found

@@ -21,8 +21,6 @@ import (
 const (
 	backupPath  = "/v1/backup"
 	restorePath = "/v1/restore"
-	// paramWillConfirm has no effect. fleetctl 0.14.0 sends it, and confirms no backup if it is refused.
-	paramWillConfirm = "will_confirm"
 	// backupType is the media type of a backup: gzip around a registry
 	// snapshot (registry.View.WriteBackup).
 	backupType = "application/gzip"
@@ -41,9 +39,6 @@ type StoredBackup struct {
 func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 	mux.HandleFunc("GET "+backupPath, s.backup)
 	document(h, plain{"backup", backupPath, "Download a backup of the fleet's database", backupType, nil})
-	download := h.OpenAPI().Paths[backupPath].Get
-	download.Parameters = append(download.Parameters, &huma.Param{Name: paramWillConfirm, In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean},
-		Description: "has no effect: a backup counts only once a POST has confirmed it"})
 	huma.Register(h, huma.Operation{OperationID: "confirm-backup", Method: http.MethodPost, Path: backupPath, Summary: "Confirm that a backup was stored and verified"},
 		func(ctx context.Context, in *struct{ Body StoredBackup }) (*body[StoredBackup], error) {
 			return respond(s, in.Body, s.noteBackup(ctx))

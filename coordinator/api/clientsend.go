@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // documentType is the media type of documents.
@@ -29,7 +28,6 @@ type request struct {
 	lastEvent    string // header Last-Event-ID; empty for none
 	key          string // header Idempotency-Key; empty for none
 	isQuestion   bool   // the answer has a quota in it
-	olderPath    string // for a coordinator that does not know a parameter of path; empty for none
 }
 
 // unreachedError is one coordinator that gave no answer of its own.
@@ -157,13 +155,7 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 		return answer, nil
 	}
 	defer answer.Body.Close()
-	err = refusal(answer, base)
-	if r.olderPath != "" && HasCause(err, proto.ProblemUnknownParameter) {
-		// Only this coordinator gets the older question, since the next may be upgraded already.
-		r.path, r.olderPath = r.olderPath, ""
-		return c.send(parent, base, r)
-	}
-	return nil, err
+	return nil, refusal(answer, base)
 }
 
 // cancelBody ends a request's context with its body.

@@ -29,8 +29,8 @@ func IsNotForProduction(err error) bool {
 
 // askUnderPolicy sends a question with the client's options, and returns the policy that it has asked for.
 //
-// A coordinator of release 0.14.0 does not know allow_untrusted, and sends untrusted amounts without it. So the caller
-// must hold the answer against that policy too. Only the coordinator knows whether it may give simulated ones.
+// The caller holds the answer against that policy too, as a second guard. Only the coordinator knows whether it may
+// give simulated amounts.
 func askUnderPolicy[T any](
 	ctx context.Context, c *Client, r request, question url.Values,
 ) (T, trust.Policy, error) {
@@ -41,12 +41,7 @@ func askUnderPolicy[T any](
 	}
 	policy := trust.ReadPolicy(query)
 	policy.AllowSimulated = true
-	route := r.path
-	r.path = route + "?" + query.Encode()
-	if query.Has(trust.ParamAllowUntrusted) {
-		query.Del(trust.ParamAllowUntrusted)
-		r.olderPath = route + "?" + query.Encode()
-	}
+	r.path += "?" + query.Encode()
 	document, err := exchange[T](ctx, c, r, nil)
 	return document, policy, err
 }

@@ -126,7 +126,7 @@ func TestPythonDoesNotPassOnAnUntrustedVerdictForProduction(t *testing.T) {
 		"fleet.max_seq_len(2 << 20)",
 		"oomfleet.Fleet(sys.argv[1], allow_untrusted=True).max_seq_len(2 << 20)",
 	}
-	for name, wrap := range listReleases() {
+	for name, wrap := range listCoordinators() {
 		got := runForEach(t, askForProduction, c.serve("n1", wrap).URL, calls)
 		if got[0] != "not_for_production" || got[1] != "nothing_fits" {
 			t.Errorf("%s: Python gives %q", name, got)

@@ -85,7 +85,6 @@ func refineSchemas(h huma.API) {
 	for _, field := range fieldsOf(neverNull) {
 		field.Nullable = false
 	}
-	schemas["DiffSize"].Properties["card_bytes"].Deprecated = true
 	for name, description := range listMainFields() {
 		schemas[name].Description = description
 	}

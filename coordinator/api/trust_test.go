@@ -129,7 +129,7 @@ func TestAnotherGPUsFormulaNeverTakesThePlaceOfAnUntrustedOne(t *testing.T) {
 		{formula.Query{GPU: "L4"}, "50 50"},
 		{formula.Query{AllowUntrusted: true}, "ambiguous"},
 	})
-	// The Go and Python clients of 0.14.0 send these, and know nothing of left_out.
+	// These ask for one job, as the Go and Python clients do.
 	for _, query := range []string{
 		"as_of=0&chunk_size=0&compact=true&env=none&quota_kind=allocator&revision=0&target=reserve",
 		"target=reserve&env=none&chunk_size=0&quota_kind=allocator&compact=true",
@@ -148,7 +148,7 @@ func TestAPinThatIsTooLowIsRefusedWithTheRevisionToTake(t *testing.T) {
 	c := newCluster(t)
 	c.commitLimits("1.1", 128, 1_000_000_000, 0)
 	c.commitLimits("1.1", 128, 2_000_000_000, 0)
-	for name, wrap := range listReleases() {
+	for name, wrap := range listCoordinators() {
 		t.Run(name, func(t *testing.T) {
 			checkBothClients(t, c.serve("n1", wrap).URL, []formulaCase{
 				{formula.Query{Revision: 1}, "not_for_production too_low take 2"},
@@ -183,7 +183,7 @@ func TestImportedFormulasAreOnlyForThoseWhoAsk(t *testing.T) {
 		f.Origin = proto.OriginImported
 		f.Model = nil
 	})
-	for name, wrap := range listReleases() {
+	for name, wrap := range listCoordinators() {
 		t.Run(name, func(t *testing.T) {
 			checkBothClients(t, c.serve("n1", wrap).URL, []formulaCase{
 				{formula.Query{}, "not_for_production untested"},
@@ -229,32 +229,29 @@ func TestEachOptionOfAQuotaLiftsOnlyItsOwnDoubt(t *testing.T) {
 		{"workload=mine&seq_len=300&extrapolate=true", "not_for_production"},
 		{"workload=mine&seq_len=300&extrapolate=true&origin=imported", "estimate"},
 	}
-	for name, wrap := range listReleases() {
+	for name, wrap := range listCoordinators() {
 		t.Run(name, func(t *testing.T) { checkQuotaClients(t, c.serve("n1", wrap).URL, cases) })
 	}
 }
 
-// listReleases returns what makes a coordinator act as this release or as 0.14.0.
-func listReleases() map[string]func(http.Handler) http.Handler {
-	return map[string]func(http.Handler) http.Handler{"this release": nil, "0.14.0": actAsLastRelease}
+// listCoordinators returns what makes a coordinator apply the rule for trust, or leave it to the client.
+func listCoordinators() map[string]func(http.Handler) http.Handler {
+	return map[string]func(http.Handler) http.Handler{"careful": nil, "careless": sendEstimatesUnasked}
 }
 
-// actAsLastRelease makes a coordinator refuse allow_untrusted as unknown, and send estimates without it.
-func actAsLastRelease(next http.Handler) http.Handler {
+// sendEstimatesUnasked makes a coordinator take every request as one with allow_untrusted.
+func sendEstimatesUnasked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		given := r.URL.Query()
-		if given.Has("allow_untrusted") {
-			given.Set("unknown", "true")
-		}
 		given.Set("allow_untrusted", "true")
 		r.URL.RawQuery = given.Encode()
 		next.ServeHTTP(w, r)
 	})
 }
 
-func TestClientsRefuseWhatTheLastReleaseSendsUnasked(t *testing.T) {
+func TestClientsRefuseEstimatesThatTheyDidNotAskFor(t *testing.T) {
 	c := newCluster(t)
-	server := c.serve("n1", actAsLastRelease)
+	server := c.serve("n1", sendEstimatesUnasked)
 	c.commitHalfDraft()
 	checkBothClients(t, server.URL, []formulaCase{
 		{formula.Query{}, "not_for_production draft"},
@@ -276,30 +273,6 @@ func TestClientsRefuseWhatTheLastReleaseSendsUnasked(t *testing.T) {
 	list, err = c.client(server).Coefficients(t.Context(), url.Values{"env": {"none"}})
 	if !api.IsNotForProduction(err) {
 		t.Errorf("a request for one job gets %+v, %v", list, err)
-	}
-}
-
-func TestClientsStillAskForEstimatesIfAnOlderCoordinatorStopsBetweenTwoRequests(t *testing.T) {
-	c := newCluster(t)
-	c.commitHalfDraft()
-	stopping := c.serve("n1", func(next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if !r.URL.Query().Has("allow_untrusted") {
-				http.Error(w, "stopping", http.StatusServiceUnavailable)
-				return
-			}
-			actAsLastRelease(next).ServeHTTP(w, r)
-		})
-	})
-	servers := stopping.URL + "," + c.serve("n1", nil).URL
-	checkBothClients(t, servers, []formulaCase{{formula.Query{AllowUntrusted: true}, "900 900 untrusted"}})
-	client, err := api.NewClient(servers)
-	if err != nil {
-		t.Fatal(err)
-	}
-	client.AllowUntrusted()
-	if list, err := client.Coefficients(t.Context(), nil); err != nil || len(list.Coefficients) != 2 {
-		t.Errorf("the list with estimates is %+v: %v", list, err)
 	}
 }
 

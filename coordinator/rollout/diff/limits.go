@@ -13,8 +13,6 @@ type Size struct {
 	Boundary proto.Bytes `json:"boundary_bytes"`
 	Cap      proto.Bytes `json:"allocator_cap_bytes"`
 	Reserve  proto.Bytes `json:"reserve_bytes"`
-	// CardBytes repeats Reserve in a report, because fleetctl 0.14.0 would otherwise show each reserve as 0.
-	CardBytes proto.Bytes `json:"card_bytes" doc:"Deprecated: read reserve_bytes instead."`
 	// Card is the usable memory of the stack's card.
 	Card        proto.Bytes `json:"card_total_bytes"`
 	JobsPerCard int         `json:"jobs_per_card"`
@@ -61,8 +59,6 @@ func (s side) size(c proto.CellReport, outside proto.Bytes) Size {
 // decide says whether a cell's old cap and reserve can stay. An amount stays if at least half of its usual
 // margin is left, so that a few MiB of noise do not change every job's settings.
 func decide(name string, before, after Size, kind proto.QuotaKind) Limit {
-	before.CardBytes = before.Reserve
-	after.CardBytes = after.Reserve
 	l := Limit{Cell: name, Before: before, After: after}
 	spare := sizing.OutsidePyTorch.Fixed() / 2
 	keptCap := after.Cap
