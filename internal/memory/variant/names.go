@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"maps"
 
-	"github.com/oomfleet/oomfleet/internal/memory/workloads"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads/presets"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -48,7 +48,7 @@ func (n Names) Params(w proto.Workload) map[string]string {
 	params := map[string]string{}
 	for name := range n.varying[w.Name] {
 		params[name] = w.Params[name]
-		if w.Name == workloads.ESMFold && name == "convert" {
+		if w.Name == presets.ESMFold && name == "convert" {
 			params[name] = cmp.Or(params[name], "cpu")
 		}
 	}

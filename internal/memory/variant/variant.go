@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/memory/workloads"
+	"github.com/oomfleet/oomfleet/internal/memory/workloads/presets"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -83,7 +83,7 @@ func DescribeOthers(chosen proto.Workload, later []proto.Workload) string {
 // Describe returns the parameters that a workload's name does not imply, as KEY=VALUE. It leaves out the defaults of a
 // built-in workload, the model, which Workload.String shows, and a command line, which the name stands for.
 func Describe(w proto.Workload) string {
-	defaults := workloads.Defaults(w.Name)
+	defaults := presets.Defaults(w.Name)
 	shown := maps.Clone(w.Params)
 	maps.DeleteFunc(shown, func(name, value string) bool { return name == "model" || defaults[name] == value })
 	if _, isCommand := w.Command(); isCommand {

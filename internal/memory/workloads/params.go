@@ -8,28 +8,21 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/memory/workloads/presets"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // The built-in workloads.
 const (
-	ESMFold  = "esmfold"
-	ESMFold2 = "esmfold2"
+	ESMFold  = presets.ESMFold
+	ESMFold2 = presets.ESMFold2
 )
 
 const maxRecycles = 64
 
 // Defaults returns the parameters of a matrix that names none; nil for a workload that is
 // not built in.
-func Defaults(workload string) map[string]string {
-	switch workload {
-	case ESMFold:
-		return map[string]string{"model": "esmfold_v1", "weights": "random", "stem": "bfloat16", "trunk": "float32", "recycles": "1"}
-	case ESMFold2:
-		return map[string]string{"weights": "random", "dtype": "bfloat16", "recycles": "3", "residues": "W"}
-	}
-	return nil
-}
+func Defaults(workload string) map[string]string { return presets.Defaults(workload) }
 
 // completeParams checks parameters and spells them as a matrix does.
 func completeParams(workload string, given map[string]string) (map[string]string, error) {

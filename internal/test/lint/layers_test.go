@@ -79,6 +79,41 @@ func TestImportsPointDownwards(t *testing.T) {
 	}
 }
 
+// traceImports returns the packages of ours that one imports, directly or through others. Each comes with a shortest
+// chain of imports that leads to it.
+func traceImports(t *testing.T, start string) map[string]string {
+	t.Helper()
+	imports := map[string][]string{}
+	for file, text := range load(t).product() {
+		for _, imported := range ownImport.FindAllStringSubmatch(text, -1) {
+			imports[path.Dir(file)] = append(imports[path.Dir(file)], imported[1])
+		}
+	}
+	if len(imports[start]) == 0 {
+		t.Fatalf("found no imports of %s", start)
+	}
+
+	chains := map[string]string{start: start}
+	for queue := []string{start}; len(queue) > 0; queue = queue[1:] {
+		for _, imported := range imports[queue[0]] {
+			if chains[imported] == "" {
+				chains[imported] = chains[queue[0]] + " → " + imported
+				queue = append(queue, imported)
+			}
+		}
+	}
+
+	delete(chains, start)
+	return chains
+}
+
+func TestIndirectImportsAreFound(t *testing.T) {
+	const want = "storage/registry → internal/memory/variant → internal/memory/workloads/presets"
+	if got := traceImports(t, registryFolder)["internal/memory/workloads/presets"]; got != want {
+		t.Errorf("the chain is %q, want %q", got, want)
+	}
+}
+
 func TestWrongImportsAreFound(t *testing.T) {
 	for _, c := range []struct {
 		importer, imported string

@@ -46,23 +46,15 @@ func TestEveryNamedFeatureIsInTheTable(t *testing.T) {
 
 // TestRegistryImportsNoAlgorithm: the stored form, and what Apply makes of it, must not change with an algorithm.
 func TestRegistryImportsNoAlgorithm(t *testing.T) {
-	allowed := map[string][]string{
-		// Package variant only labels the cells of a report, which is not stored.
-		registryFolder: {
-			"proto", "internal/base/lists", "internal/memory/jumpmap",
-			"internal/memory/variant", "internal/base/jsontext",
-		},
-		"internal/memory/jumpmap": {"proto", "internal/base/lists"},
+	allowed := []string{
+		"proto", "internal/base", "internal/security/credential", "internal/memory/jumpmap",
+		// These only label the cells of a report, which is not stored.
+		"internal/memory/variant", "internal/memory/workloads/presets",
 	}
-	for file, text := range load(t).product() {
-		packages, isChecked := allowed[path.Dir(file)]
-		if !isChecked {
-			continue
-		}
-		for _, imported := range ownImport.FindAllStringSubmatch(text, -1) {
-			if !slices.Contains(packages, imported[1]) {
-				t.Errorf("%s imports %s: put what the registry stores into a leaf package", file, imported[1])
-			}
+
+	for imported, chain := range traceImports(t, registryFolder) {
+		if !isWithin(imported, allowed...) {
+			t.Errorf("%s: put what the registry needs into a leaf package", chain)
 		}
 	}
 }
