@@ -73,12 +73,12 @@ linters:
         libraries:
           files:
             - $all
-            - "!${base-path}/{agent/gpu,coordinator/api,internal/memory/fit,internal/queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
+            - "!${base-path}/{agent/gpu,coordinator/apiserver,internal/memory/fit,internal/queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
             - "!${base-path}/internal/{base/atomicfile,tools/table,bundled/natsserver,bundled/s3server}/*.go"
             - "!${base-path}/{cmd/internal/check,internal/security/sandbox,coordinator/internal/test/coordinatortest,internal/test}/**"
             - "!$test"
           deny:
-            - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
+            - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/apiserver}
             - {pkg: github.com/ebitengine/purego, desc: use agent/gpu}
             - {pkg: github.com/google/renameio, desc: use internal/base/atomicfile}
             - {pkg: github.com/hashicorp/, desc: use storage/raftnode}

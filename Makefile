@@ -57,7 +57,7 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
-SLOWEST := ./storage/raftnode ./coordinator/internal/test/toyfleet ./cmd/fleetctl ./internal/queue/natsq ./coordinator/api \
+SLOWEST := ./storage/raftnode ./coordinator/internal/test/toyfleet ./cmd/fleetctl ./internal/queue/natsq ./coordinator/apiserver \
 	./cmd/internal/devfleet ./coordinator/internal/test/oracle ./coordinator/internal/test/histories
 test: ## the quick tests, with one whole fleet; no GPU, no Docker
 	. .ci/env; go test -vet=off $(TESTFLAGS) $(SLOWEST) ./...

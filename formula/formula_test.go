@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The server's and the Python client's tests read the same file, in coordinator/api.
+// The server's and the Python client's tests read the same file, in coordinator/apiserver.
 func TestVectors(t *testing.T) {
 	text, err := os.ReadFile("testdata/vectors.json")
 	var vectors []struct {

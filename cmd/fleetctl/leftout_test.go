@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -42,7 +43,7 @@ func serveCaps(t *testing.T) {
 		})
 	}
 	node := alone{World: w}
-	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
+	serve(t, apiserver.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
 }
 
 // pullCaps runs a command of the group coefficients for one job's cap.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
@@ -14,7 +14,7 @@ import (
 
 // alone is a coordinator's registry that never changes.
 type alone struct {
-	api.ReadOnly
+	apiserver.ReadOnly
 	*quotatest.World
 }
 
@@ -32,14 +32,14 @@ func serveWorld(t *testing.T, folder string) *quotatest.World {
 	w := quotatest.New(t, folder)
 	w.SettlePredicted()
 	node := alone{World: w}
-	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node, AllowSimulated: true})
+	serve(t, apiserver.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node, AllowSimulated: true})
 	return w
 }
 
 // serve answers the commands of a test.
-func serve(t *testing.T, d api.Deps) {
+func serve(t *testing.T, d apiserver.Deps) {
 	t.Helper()
-	handler, err := api.New(d)
+	handler, err := apiserver.New(d)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -49,7 +49,7 @@ func TestRegistryTranscripts(t *testing.T) {
 	blocks := blocksOf(t, "testdata/transcripts/registry.txt", "console fleet")
 	t.Chdir("../..")
 	node := restorable{alone{World: quotatest.New(t, "agent/sim/traces")}}
-	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: node, Agents: node})
+	serve(t, apiserver.Deps{ID: "a", Sweeps: node, Registry: node, Traces: node, Agents: node})
 	sh := &shell{files: map[string]string{}, dir: t.TempDir()}
 	sh.files["oomfleet.backup"] = sh.dir + "/oomfleet.backup"
 	for _, steps := range blocks {

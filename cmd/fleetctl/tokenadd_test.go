@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
@@ -36,7 +36,7 @@ func TestATokenIsAddedToAFileWithoutItsLastNewline(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	tokens, err := api.OpenTokens("tokens", nil)
+	tokens, err := apiserver.OpenTokens("tokens", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestOnlyTheCommentsOfATokenFileMayBeInWindows1252(t *testing.T) {
 		if err := os.WriteFile("tokens", []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := api.OpenTokens("tokens", nil); errors.Is(err, plaintext.ErrLetters) != isRefused {
+		if _, err := apiserver.OpenTokens("tokens", nil); errors.Is(err, plaintext.ErrLetters) != isRefused {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
@@ -16,7 +16,7 @@ func TestATokensTeamIsItsNameUnlessOneIsGiven(t *testing.T) {
 	for name, team := range map[string]string{"ci": "", "ci-2": "ci"} {
 		_, errs, code := fleetctl(t, "token", "new", "--role=write", "--name", name, "--team", team,
 			"--output", name, "--add", "tokens")
-		tokens, err := api.OpenTokens("tokens", nil)
+		tokens, err := apiserver.OpenTokens("tokens", nil)
 		if code != exitcode.OK || err != nil {
 			t.Fatalf("exit code %d, %s, %v", code, errs, err)
 		}

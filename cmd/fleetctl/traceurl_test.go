@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // linking is a world whose store has addresses.
-type linking struct{ api.Traces }
+type linking struct{ apiserver.Traces }
 
 func (linking) Link(_ context.Context, d proto.Digest, _ time.Duration) (secret.Text, proto.Bytes, error) {
 	return secret.Of("https://s3.example/" + string(d) + "?sig=x"), 7, nil
@@ -34,7 +34,8 @@ func TestTraceGetURL(t *testing.T) {
 		t.Errorf("a folder: %d %q %q", code, out, errs)
 	}
 	node := alone{World: w}
-	handler, err := api.New(api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: linking{w}, Agents: node})
+	handler, err := apiserver.New(apiserver.Deps{ID: "a", Sweeps: node, Registry: node, Traces: linking{w},
+		Agents: node})
 	if err != nil {
 		t.Fatal(err)
 	}

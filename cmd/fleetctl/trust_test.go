@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/formula"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
@@ -364,7 +364,7 @@ func TestASimulationBesideAMeasurementDoesNotKeepItFromProduction(t *testing.T) 
 	w := withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{128, sweptLength})
 	sweepJob(w, proto.OriginSimulated, quotatest.GPU, "0.0.0-virtual", 4*proto.GiB)
 	node := alone{World: w}
-	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
+	serve(t, apiserver.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
 	out, errs, code := fleetctl(t, "coefficients", "get", "--production", "--json")
 	if code != exitcode.OK || !strings.Contains(out, `"measured"`) || strings.Contains(out, "simulated") {
 		t.Errorf("exit code %d: %.300s%s", code, out, errs)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -113,9 +113,10 @@ func startServer(t *testing.T, handler http.Handler) (address string) {
 	return server.URL
 }
 
-func newHandler(t *testing.T, node alone, replica api.Registry) http.Handler {
+func newHandler(t *testing.T, node alone, replica apiserver.Registry) http.Handler {
 	t.Helper()
-	handler, err := api.New(api.Deps{ID: "a", Sweeps: node, Registry: replica, Traces: node.World, Agents: node})
+	handler, err := apiserver.New(apiserver.Deps{ID: "a", Sweeps: node, Registry: replica, Traces: node.World,
+		Agents: node})
 	if err != nil {
 		t.Fatal(err)
 	}

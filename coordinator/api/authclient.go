@@ -4,14 +4,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/protocol"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
-	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // Access is how a client shows who it is, and whom it trusts. The zero value
@@ -42,7 +40,7 @@ func (c *Client) With(a Access) (*Client, error) {
 	if reloading, ok := inner.(*certs.Transport); ok {
 		inner = reloading.Base()
 	}
-	transport := a.secure(inner.(*http.Transport).Clone())
+	transport := a.Secure(inner.(*http.Transport).Clone())
 	token := a.CurrentToken
 	if token == nil {
 		token = fixedToken{a.Token}
@@ -50,39 +48,17 @@ func (c *Client) With(a Access) (*Client, error) {
 	hasToken := a.CurrentToken != nil || !a.Token.Empty()
 	for _, base := range c.bases {
 		u, _ := url.Parse(base) // NewClient has checked it
-		if hasToken && !a.Insecure && !private(u) {
+		if hasToken && !a.Insecure && !protocol.IsPrivate(u) {
 			return nil, fmt.Errorf("coordinator at %s: %w", base, errPlain)
 		}
 	}
 	// A token is for the coordinators that were named, so no redirect is followed.
-	client := &http.Client{Transport: transport, CheckRedirect: noRedirect}
+	client := &http.Client{Transport: transport, CheckRedirect: protocol.NoRedirect}
 	return &Client{bases: c.bases, http: client, token: token, options: slices.Clone(c.options)}, nil
 }
 
-// noRedirect makes a redirect an answer like any other.
-func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-
-// private reports whether nobody else can read what is sent to u: it goes over
-// TLS, or does not leave this machine.
-func private(u *url.URL) bool {
-	return u.Scheme == "https" || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
-}
-
-// setToken adds the token to a request, if there is one.
-func setToken(r *http.Request, token secret.Text) {
-	if !token.Empty() {
-		r.Header.Set("Authorization", "Bearer "+token.Reveal())
-	}
-}
-
-// peerTransport is how a follower reaches its leader. It uses no proxy: the
-// coordinators know one another by their own addresses.
-func peerTransport(a Access) http.RoundTripper {
-	return a.secure(&http.Transport{IdleConnTimeout: time.Minute})
-}
-
-// secure gives a transport these TLS settings.
-func (a Access) secure(transport *http.Transport) http.RoundTripper {
+// Secure gives a transport these TLS settings.
+func (a Access) Secure(transport *http.Transport) http.RoundTripper {
 	transport.TLSClientConfig = a.TLS
 	if a.TLS != nil || a.CurrentTLS != nil {
 		transport.ForceAttemptHTTP2 = true

@@ -13,7 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
+	"github.com/oomfleet/oomfleet/coordinator/internal/protocol"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -56,10 +57,16 @@ func NewClient(servers string) (*Client, error) {
 	return c, nil
 }
 
+// NewClientOver returns a client that sends its requests for one base URL through the given HTTP client. It is for a
+// server in the same process. Unlike With, it does not check that the token stays private.
+func NewClientOver(client *http.Client, base string, token Token) *Client {
+	return &Client{bases: []string{base}, token: fixedToken{token}, http: client}
+}
+
 // Submit submits a matrix. It counts once: where an answer is lost, the same is
 // asked again for a while, under a key that is made up here unless s has one.
-func (c *Client) Submit(ctx context.Context, s Submission) (coordinator.SubmitReply, error) {
-	return askOnce[coordinator.SubmitReply](ctx, c, s.Request, "/v1/sweeps", s)
+func (c *Client) Submit(ctx context.Context, s Submission) (apitypes.SubmitReply, error) {
+	return askOnce[apitypes.SubmitReply](ctx, c, s.Request, "/v1/sweeps", s)
 }
 
 // Sweep reads where a sweep stands.
@@ -93,29 +100,29 @@ func (c *Client) LeaderStatus(ctx context.Context) (Status, error) {
 	return ask[Status](ctx, c, http.MethodGet, "/v1/status?consistent=true&hashes=false", nil)
 }
 
-// CoefficientHistory reads coefficients by revision; see historyQuery.
+// CoefficientHistory reads coefficients by revision; see apiserver.historyQuery.
 func (c *Client) CoefficientHistory(ctx context.Context, filter url.Values) (CoefficientHistory, error) {
 	return ask[CoefficientHistory](ctx, c, http.MethodGet, "/v1/coefficients/history?"+filter.Encode(), nil)
 }
 
-// Boundaries reads the boundaries of settled cells; see boundaryQuery.
+// Boundaries reads the boundaries of settled cells; see apiserver.boundaryQuery.
 func (c *Client) Boundaries(ctx context.Context, filter url.Values) (BoundaryList, error) {
 	return ask[BoundaryList](ctx, c, http.MethodGet, "/v1/boundaries?"+filter.Encode(), nil)
 }
 
-// BoundaryHistory reads what one cell was settled as; see cellQuery.
+// BoundaryHistory reads what one cell was settled as; see apiserver.cellQuery.
 func (c *Client) BoundaryHistory(ctx context.Context, cell proto.CellID, filter url.Values) (BoundaryHistory, error) {
 	return ask[BoundaryHistory](ctx, c, http.MethodGet, "/v1/boundaries/"+url.PathEscape(string(cell))+"/history?"+filter.Encode(), nil)
 }
 
-// Programs lists the programs of families; see programQuery.
+// Programs lists the programs of families; see apiserver.programQuery.
 func (c *Client) Programs(ctx context.Context, filter url.Values) (ProgramList, error) {
 	return ask[ProgramList](ctx, c, http.MethodGet, "/v1/programs?"+filter.Encode(), nil)
 }
 
 // Import commits coefficients of origin imported.
-func (c *Client) Import(ctx context.Context, models []proto.Coefficients) (coordinator.ImportReply, error) {
-	return ask[coordinator.ImportReply](ctx, c, http.MethodPost, "/v1/coefficients", Import{models})
+func (c *Client) Import(ctx context.Context, models []proto.Coefficients) (apitypes.ImportReply, error) {
+	return ask[apitypes.ImportReply](ctx, c, http.MethodPost, "/v1/coefficients", Import{models})
 }
 
 // Traces lists recorded traces, of one sweep or of all.
@@ -125,7 +132,7 @@ func (c *Client) Traces(ctx context.Context, sweep proto.MatrixID) (TraceList, e
 
 // Trace streams a trace file; the caller closes it and checks the digest.
 func (c *Client) Trace(ctx context.Context, digest proto.Digest) (io.ReadCloser, error) {
-	return c.download(ctx, "/v1/traces/"+url.PathEscape(string(digest)), parquetType)
+	return c.download(ctx, "/v1/traces/"+url.PathEscape(string(digest)), protocol.ParquetType)
 }
 
 // download streams an answer of a media type; the caller closes it.

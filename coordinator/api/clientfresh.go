@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/protocol"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 )
 
@@ -27,9 +28,9 @@ type reply struct {
 
 // readStamp returns how fresh a response says that it is. It is empty for one that is not from the registry.
 func readStamp(header http.Header) answer.Stamp {
-	index, _ := strconv.ParseUint(header.Get(headerIndex), 10, 64)
-	age, _ := strconv.ParseFloat(header.Get(headerAge), 64)
-	return answer.Stamp{AppliedIndex: index, AgeSeconds: age, Role: header.Get(headerRole)}
+	index, _ := strconv.ParseUint(header.Get(protocol.HeaderIndex), 10, 64)
+	age, _ := strconv.ParseFloat(header.Get(protocol.HeaderAge), 64)
+	return answer.Stamp{AppliedIndex: index, AgeSeconds: age, Role: header.Get(protocol.HeaderRole)}
 }
 
 func (r reply) stamp() answer.Stamp {
@@ -100,7 +101,7 @@ func (c *Client) askAnother(ctx context.Context, r request, base int) reply {
 		defer cancel()
 	}
 	response, err := c.send(ctx, c.bases[base], r)
-	if errors.Is(err, errSilent) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, protocol.ErrSilent) || errors.Is(err, context.DeadlineExceeded) {
 		c.silentSince.Store(base, time.Now())
 	}
 	return reply{base, response, err}.inMemory()
@@ -112,3 +113,15 @@ func (c *Client) WarnOfOldAnswers(warn func(warning string)) { c.warn = warn }
 
 // IsOld reports whether the coordinator has not heard from a leader for some seconds, and may have missed changes.
 func (p Position) IsOld() bool { return answer.Stamp(p).IsOld() }
+
+// Position says where an answer stands: what it was read from and how old that
+// may be.
+type Position struct {
+	// AppliedIndex is the log position that the answer holds at.
+	AppliedIndex uint64 `json:"applied_index"`
+	// AgeSeconds is how old that may be at most: 0 on the leader; on a follower
+	// the time since it last knew that it had everything.
+	AgeSeconds float64 `json:"age_seconds"`
+	// Role is the answering node's: leader, follower or catching up.
+	Role string `json:"role"`
+}

@@ -24,9 +24,6 @@ const (
 	againWithin = 10 * time.Second
 )
 
-// headerKey is the header that makes all requests with one key one request.
-const headerKey = "Idempotency-Key"
-
 // askOnce posts in under a key, which is made up here unless it is given: however
 // often it is sent, it counts once. It asks again while nobody knows whether the request
 // has counted, and then also while no leader is there to tell. A request that was

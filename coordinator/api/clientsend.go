@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/protocol"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
@@ -58,7 +59,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	for i, n := range order {
 		answer, err := c.send(ctx, c.bases[n], r)
 		if err == nil && r.method != http.MethodGet {
-			c.remember(answer.Header.Get(headerIndex))
+			c.remember(answer.Header.Get(protocol.HeaderIndex))
 		}
 		if err == nil || isRefusal(err) {
 			best := c.preferFresh(ctx, r, reply{n, answer, err}, order[i+1:])
@@ -130,24 +131,27 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 		req.Header.Set("Last-Event-ID", r.lastEvent)
 	}
 	if r.key != "" {
-		req.Header.Set(headerKey, r.key)
+		req.Header.Set(protocol.HeaderKey, r.key)
 	}
 	if index := c.wrote.Load(); index > 0 && r.method == http.MethodGet {
-		req.Header.Set(headerAtLeast, strconv.FormatUint(index, 10))
+		req.Header.Set(protocol.HeaderAtLeast, strconv.FormatUint(index, 10))
 	}
 	if c.token != nil {
-		setToken(req, c.token.Current())
+		protocol.SetToken(req, c.token.Current())
 	}
-	answer, err := doUnlessSilent(c.http, base, req, func() { cancel(errSilent) })
+	answer, err := protocol.DoUnlessSilent(c.http, base, req, func() { cancel(protocol.ErrSilent) })
 	if err != nil {
 		cancel(nil)
 		switch {
 		case parent.Err() != nil:
 			return nil, fmt.Errorf("ask the coordinator at %s: %w", base, parent.Err())
-		case errors.Is(err, errSilent):
-			return nil, &unreachedError{base, "it accepts connections but does not respond; is it hung, or is another program on that port?", errSilent, true}
+		case errors.Is(err, protocol.ErrSilent):
+			return nil, &unreachedError{base,
+				"it accepts connections but does not respond; is it hung, or is another program on that port?",
+				protocol.ErrSilent, true}
 		}
-		return nil, &unreachedError{base, fmt.Sprintf("is it running? (%v)", errors.Unwrap(err)), err, !refused(err)}
+		return nil, &unreachedError{base, fmt.Sprintf("is it running? (%v)", errors.Unwrap(err)), err,
+			!protocol.WasNotSent(err)}
 	}
 	answer.Body = &cancelBody{answer.Body, func() { cancel(nil) }}
 	kind, _, _ := mime.ParseMediaType(answer.Header.Get("Content-Type"))

@@ -49,18 +49,18 @@ func askUnderPolicy[T any](
 func askForQuotas[T trust.Document](ctx context.Context, c *Client, path string, question url.Values) (T, error) {
 	r := request{method: http.MethodGet, path: path, isQuestion: true}
 	document, policy, err := askUnderPolicy[T](ctx, c, r, question)
-	return passQuotas(policy, document, err)
+	return PassQuotas(policy, document, err)
 }
 
-// Coefficients reads coefficients; see CoefficientQuery for the filters. Pieces that are not trusted are left out, and
-// named in LeftOut.
+// Coefficients reads coefficients; see apiserver.CoefficientQuery for the filters. Pieces that are not trusted are left
+// out, and named in LeftOut.
 func (c *Client) Coefficients(ctx context.Context, filter url.Values) (CoefficientList, error) {
 	r := request{method: http.MethodGet, path: "/v1/coefficients"}
 	list, policy, err := askUnderPolicy[CoefficientList](ctx, c, r, filter)
 	if err != nil {
 		return CoefficientList{}, err
 	}
-	return passFormulas(policy, list, isForOneJob(filter))
+	return PassFormulas(policy, list, isForOneJob(filter))
 }
 
 // AllCoefficients reads coefficients as records: those of every origin that the filter allows, trusted or not. It also

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // WatchOptions say what to watch; the zero value is everything from now on.
@@ -118,3 +120,31 @@ func (c *Client) watchOnce(ctx context.Context, o WatchOptions, last *string, on
 		}
 	}
 }
+
+// Event is one message of a watch.
+type Event struct {
+	// Kind is coefficients, boundaries, sweeps or programs; or hello (the
+	// stream begins), reset (a backup was restored, or something was removed: forget what you know, all
+	// that is there follows), dropped (you were too slow) or end (this
+	// coordinator stops, the token is no longer good, or the watcher asked only for the changes so far).
+	Kind string `json:"kind"`
+	// Index is the log position since which this is so. Everything up to it was
+	// sent once an event came that has it as its id.
+	Index        uint64               `json:"index"`
+	Coefficients *CoefficientRevision `json:"coefficients,omitempty"`
+	Boundary     *BoundaryEntry       `json:"boundary,omitempty"`
+	Sweep        *registry.Summary    `json:"sweep,omitempty"`
+	Program      *registry.Program    `json:"program,omitempty"`
+	Message      string               `json:"message,omitempty"`
+	Role         string               `json:"role,omitempty"`
+	// ID is the event's id; 0 for one that has none.
+	ID uint64 `json:"-"`
+}
+
+// Kinds of events beside registry.ChangeKinds.
+const (
+	EventHello   = "hello"
+	EventReset   = "reset"
+	EventDropped = "dropped"
+	EventEnd     = "end"
+)

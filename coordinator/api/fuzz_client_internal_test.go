@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/protocol"
 )
 
 // answering is a server of one answer, whatever it is asked.
@@ -20,7 +22,7 @@ type answering struct {
 }
 
 func (a answering) RoundTrip(r *http.Request) (*http.Response, error) {
-	h := http.Header{"Content-Type": {a.kind}, headerIndex: {"7"}}
+	h := http.Header{"Content-Type": {a.kind}, protocol.HeaderIndex: {"7"}}
 	return &http.Response{StatusCode: a.status, Status: http.StatusText(a.status), Header: h, Body: io.NopCloser(a.pieces(bytes.NewReader(a.body))), Request: r}, nil
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
@@ -10,9 +11,9 @@ import (
 // WayOut is advice at the end of a refusal that names a parameter.
 type WayOut = answer.WayOut
 
-// problemOfRefusal returns the answer to a question that has none.
-func problemOfRefusal(refusal *answer.Refusal) *Problem {
-	p := problem(statusOf(refusal.Code), string(refusal.Code), refusal.Why)
+// ProblemOfRefusal returns the answer to a question that has none.
+func ProblemOfRefusal(refusal *answer.Refusal) *Problem {
+	p := NewProblem(statusOf(refusal.Code), string(refusal.Code), refusal.Why)
 	for _, way := range refusal.WaysOut {
 		p.AddWayOut(way)
 	}
@@ -35,4 +36,18 @@ func (p *Problem) DropWayOut(parameter string) {
 // Describe returns the message with its ways out in other words.
 func (p *Problem) Describe(describe func(WayOut) string) string {
 	return answer.DescribeRefusal(cmp.Or(p.Why, p.Message), p.WaysOut, describe)
+}
+
+// statusOf is the status of a refusal: the question's own fault, or nothing to
+// answer it from.
+func statusOf(code answer.Code) int {
+	switch code {
+	case answer.BadQuestion, answer.Ambiguous:
+		return http.StatusBadRequest
+	case answer.UnknownDriver, answer.NotCovered:
+		return http.StatusNotFound
+	case answer.OutsideDomain, answer.NothingFits:
+		return http.StatusUnprocessableEntity
+	}
+	panic("api: a refusal without a status: " + string(code))
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/answers/esmfold"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
@@ -126,7 +127,7 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 	if d.Chosen.about.isForAllDrivers() {
 		like.Group = anyStack(like.Group)
 	}
-	query := api.PinQuery(like)
+	query := apiserver.PinQuery(like)
 	query.Del("revision")
 	query.Del("target")
 	list, err := client.Coefficients(r.Context(), query)
@@ -184,7 +185,7 @@ func groupCell(c proto.Coefficients) proto.CellReport {
 
 // formatCurl returns the command that pulls this revision of a formula's group and target.
 func formatCurl(r *http.Request, c proto.Coefficients) string {
-	query := api.PinQuery(c)
+	query := apiserver.PinQuery(c)
 	command, scheme := "curl -s ", "http"
 	if r.TLS != nil {
 		command, scheme = command+`--cacert "$OOMFLEET_CA" `, "https"

@@ -20,6 +20,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
@@ -47,7 +48,7 @@ func TestMain(m *testing.M) {
 
 // node is a registry that always leads, under one coordinator's real API.
 type node struct {
-	api.ReadOnly
+	apiserver.ReadOnly
 	testing.TB
 	machine *registry.Machine
 	server  *httptest.Server
@@ -60,7 +61,7 @@ type node struct {
 }
 
 // newNode is a coordinator that knows nothing.
-func newNode(t *testing.T, guarded bool, changes ...func(*api.Deps)) *node {
+func newNode(t *testing.T, guarded bool, changes ...func(*apiserver.Deps)) *node {
 	t.Helper()
 	driver, err := dir.New(t.TempDir())
 	if err != nil {
@@ -71,7 +72,7 @@ func newNode(t *testing.T, guarded bool, changes ...func(*api.Deps)) *node {
 
 // store is what API and service read traces from.
 type store interface {
-	api.Traces
+	apiserver.Traces
 	coordinator.Traces
 }
 
@@ -82,26 +83,28 @@ var replays predict.Programs
 
 func (sharingReplays) Programs() *predict.Programs { return &replays }
 
-func serve(t testing.TB, machine *registry.Machine, traces store, guarded bool, changes ...func(*api.Deps)) *node {
+func serve(
+	t testing.TB, machine *registry.Machine, traces store, guarded bool, changes ...func(*apiserver.Deps),
+) *node {
 	t.Helper()
 	q, err := memq.New(memq.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := &node{TB: t, machine: machine, index: machine.View().AppliedIndex, changed: make(chan struct{})}
-	deps := api.Deps{ID: "n1", Version: "v1", Registry: n, Traces: traces, Agents: q}
+	deps := apiserver.Deps{ID: "n1", Version: "v1", Registry: n, Traces: traces, Agents: q}
 	service, err := coordinator.New(coordinator.Config{}, coordinator.Deps{Registry: n, Queue: q, Traces: traces})
 	if err != nil {
 		t.Fatal(err)
 	}
 	deps.Sweeps, deps.Imports = sharingReplays{service}, service
 	if guarded {
-		token, holder, err := api.NewToken("reader", api.RoleRead, time.Time{})
+		token, holder, err := apiserver.NewToken("reader", apiserver.RoleRead, time.Time{})
 		file := filepath.Join(t.TempDir(), "tokens")
 		if err := errors.Join(err, os.WriteFile(file, []byte(holder.Line()+"\n"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if deps.Tokens, err = api.OpenTokens(file, nil); err != nil {
+		if deps.Tokens, err = apiserver.OpenTokens(file, nil); err != nil {
 			t.Fatal(err)
 		}
 		n.token = token
@@ -109,7 +112,7 @@ func serve(t testing.TB, machine *registry.Machine, traces store, guarded bool, 
 	for _, change := range changes {
 		change(&deps)
 	}
-	handler, err := api.New(deps)
+	handler, err := apiserver.New(deps)
 	if err != nil {
 		t.Fatal(err)
 	}

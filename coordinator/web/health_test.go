@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func nodeWithFindings(t *testing.T, findings ...health.Finding) *node {
-	return newNode(t, false, func(deps *api.Deps) {
+	return newNode(t, false, func(deps *apiserver.Deps) {
 		deps.Monitor = &health.Monitor{}
 		deps.Monitor.Add(func(context.Context) health.Report { return health.Report{Findings: findings} })
 	})
@@ -55,14 +55,14 @@ func TestBackupsAreGoodOnlyOnceThereIsOne(t *testing.T) {
 	n.shows("/health", `Backups <span class="badge good">`, "The last is from")
 }
 
-type deadQueue struct{ api.ReadOnly }
+type deadQueue struct{ apiserver.ReadOnly }
 
 func (deadQueue) Agents(context.Context) ([]proto.AgentInfo, error) {
 	return nil, errors.New("no answer")
 }
 
 func TestNodesWithoutNATS(t *testing.T) {
-	n := newNode(t, false, func(deps *api.Deps) { deps.Agents = deadQueue{} })
+	n := newNode(t, false, func(deps *apiserver.Deps) { deps.Agents = deadQueue{} })
 	live := registry.Sighting{ID: "gpu-1", Host: "oak-1", Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: "L4", Driver: "580"}, Online: true, Seen: time.Now()}
 	n.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: []registry.Sighting{live}}})
 	n.shows("/nodes", "NATS does not answer", "oak-1", "<td>unknown</td>")

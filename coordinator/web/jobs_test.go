@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -19,7 +20,7 @@ func TestJobsShowsReportsAsText(t *testing.T) {
 
 	const host = `</title><script>alert("x")</script>`
 	for _, outcome := range []jobreport.Outcome{jobreport.Passed, jobreport.Passed, jobreport.OutOfMemory} {
-		report := api.JobReport{Question: api.JobQuestion{Workload: "esmfold", SeqLen: 128, Batch: 1},
+		report := api.JobReport{Question: apiserver.JobQuestion{Workload: "esmfold", SeqLen: 128, Batch: 1},
 			Cap: 1000 * proto.MiB, Peak: 900 * proto.MiB, Outcome: outcome, Host: host}
 		if err := n.client().Report(t.Context(), report); err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -61,7 +61,7 @@ type largeFleet struct {
 
 // announced is the list of the agents that are online.
 type announced struct {
-	api.ReadOnly
+	apiserver.ReadOnly
 	mu   sync.Mutex // guards list
 	list []proto.AgentInfo
 }
@@ -145,7 +145,7 @@ func newSweptFleet(t testing.TB) *largeFleet {
 		}
 	}
 	f := &largeFleet{agents: &announced{}, monitor: &health.Monitor{}}
-	f.node = serve(t, w.Machine, readOnly{w}, false, func(deps *api.Deps) {
+	f.node = serve(t, w.Machine, readOnly{w}, false, func(deps *apiserver.Deps) {
 		deps.Agents = f.agents
 		deps.Monitor = f.monitor
 	})
@@ -155,7 +155,7 @@ func newSweptFleet(t testing.TB) *largeFleet {
 // newEmptyFleet is a largeFleet for a test to fill.
 func newEmptyFleet(t *testing.T) *largeFleet {
 	f := &largeFleet{agents: &announced{}}
-	f.node = newNode(t, false, func(deps *api.Deps) { deps.Agents = f.agents })
+	f.node = newNode(t, false, func(deps *apiserver.Deps) { deps.Agents = f.agents })
 	return f
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,10 +23,10 @@ func carried() (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api.NewCarriedClient(view, onlyPrograms{})
+	return apiserver.NewCarriedClient(view, onlyPrograms{})
 }
 
-type onlyPrograms struct{ api.Traces }
+type onlyPrograms struct{ apiserver.Traces }
 
 func (onlyPrograms) GetProgram(context.Context, proto.Digest) ([]byte, error) {
 	return sim.ProgramText(), nil

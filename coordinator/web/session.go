@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
@@ -31,7 +32,7 @@ func tokenOf(r *http.Request) secret.Text {
 
 // client asks the API as the caller. The pages are for people, so they show estimates too, under their warnings.
 func (s *site) client(r *http.Request) *api.Client {
-	client := api.InProcess(s.api, tokenOf(r), r.RemoteAddr)
+	client := apiserver.InProcess(s.api, tokenOf(r), r.RemoteAddr)
 	client.AllowUntrusted()
 	return client
 }
@@ -72,7 +73,7 @@ func (s *site) signIn(w http.ResponseWriter, r *http.Request) {
 		s.render(w, r, shown{"sign-in", http.StatusUnauthorized, form})
 		return
 	}
-	if _, err := api.InProcess(s.api, secret.Of(token), r.RemoteAddr).Sweeps(r.Context()); err != nil {
+	if _, err := apiserver.InProcess(s.api, secret.Of(token), r.RemoteAddr).Sweeps(r.Context()); err != nil {
 		status := http.StatusServiceUnavailable
 		form.Message = err.Error()
 		if p := (*api.Problem)(nil); errors.As(err, &p) {

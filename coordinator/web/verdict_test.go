@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -47,7 +47,7 @@ func TestHomeIsNotFineWithAnyFinding(t *testing.T) {
 			t.Errorf("all is fine despite %s", kind)
 		}
 	}
-	n := newNode(t, false, func(deps *api.Deps) { deps.Agents = deadQueue{} })
+	n := newNode(t, false, func(deps *apiserver.Deps) { deps.Agents = deadQueue{} })
 	if strings.Contains(n.shows("/", "not checked"), allIsFine) {
 		t.Error("all is fine although the agents are not known")
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 )
 
 // noServer asks no fleet, where a server is named.
@@ -29,7 +30,7 @@ func (a *App) QuotaClient() (*api.Client, error) {
 
 // BuiltInClient returns a client of the built-in measurements.
 func (a *App) BuiltInClient() (*api.Client, error) {
-	client, err := api.BuiltInClient()
+	client, err := apiserver.BuiltInClient()
 	if err != nil {
 		return nil, err
 	}

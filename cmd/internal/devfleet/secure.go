@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
@@ -109,7 +110,7 @@ func (f *Fleet) makeToken() error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	token, holder, err := api.NewToken("dev", api.RoleAdmin, time.Time{})
+	token, holder, err := apiserver.NewToken("dev", apiserver.RoleAdmin, time.Time{})
 	if err != nil {
 		return err
 	}

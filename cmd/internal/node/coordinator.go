@@ -11,7 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/status/health"
@@ -86,14 +86,15 @@ func (a *Process) RunCoordinator(
 	}
 	able := abilities{queue: q, store: store.watch, backends: backends, troubles: service.Troubles}
 	node.OfferAbilities(able.proven)
-	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
+	handler, err := apiserver.New(apiserver.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local,
+		Traces: store, Agents: q, Imports: service,
 		Cluster: local, AllowSimulated: a.IsTrial,
 		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor,
 		Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
 		return err
 	}
-	if handler, err = web.New(handler, api.BuiltInClient, log); err != nil {
+	if handler, err = web.New(handler, apiserver.BuiltInClient, log); err != nil {
 		return err
 	}
 	listener, err := certificates.listenForAPI(me)

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
 	"github.com/oomfleet/oomfleet/internal/status/health"
@@ -52,7 +52,7 @@ func newTokensCheck(node *raftnode.Node) health.Check {
 }
 
 // newTokenFileCheck reports a token file that a coordinator cannot read. tokens may be nil.
-func newTokenFileCheck(id string, tokens *api.Tokens) health.Check {
+func newTokenFileCheck(id string, tokens *apiserver.Tokens) health.Check {
 	return func(context.Context) (report health.Report) {
 		if err := tokens.Refusal(); err != nil {
 			report.Findings = []health.Finding{health.RefusedTokens(id, err.Error())}

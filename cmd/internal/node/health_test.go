@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 )
 
 func fleetOf(ids ...string) *config.Fleet {
@@ -48,7 +48,7 @@ func TestTokenFileThatCannotBeReadAgainIsAFinding(t *testing.T) {
 	if err := write("# nobody\n"); err != nil {
 		t.Fatal(err)
 	}
-	tokens, err := api.OpenTokens(file, nil)
+	tokens, err := apiserver.OpenTokens(file, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

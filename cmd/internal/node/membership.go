@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// ClusterMembers implements api.Cluster: what the node's members say of
+// ClusterMembers implements apiserver.Cluster: what the node's members say of
 // themselves, and the API addresses that the registry has.
 func (r *replica) ClusterMembers(ctx context.Context) []api.ClusterMember {
 	known := r.View().Members
@@ -27,11 +28,12 @@ func (r *replica) ClusterMembers(ctx context.Context) []api.ClusterMember {
 	return out
 }
 
-// AddMember implements api.Cluster. The member's API address goes to the
+// AddMember implements apiserver.Cluster. The member's API address goes to the
 // registry, for it to be found once it leads.
 func (r *replica) AddMember(ctx context.Context, m api.NewMember) error {
 	if m.API == "" {
-		return &api.ClusterRefusal{Why: "the coordinator's API URL is required, so that the others can forward requests to it"}
+		return &apiserver.ClusterRefusal{Why: "the coordinator's API URL is required, " +
+			"so that the others can forward requests to it"}
 	}
 	if err := r.Add(ctx, raftnode.Server{ID: m.ID, RaftAddr: m.RaftAddr}); err != nil {
 		return clusterError(err)
@@ -39,7 +41,7 @@ func (r *replica) AddMember(ctx context.Context, m api.NewMember) error {
 	return r.announce(ctx, registry.Member{ID: m.ID, API: m.API, CommandVersion: r.View().Members[m.ID].CommandVersion})
 }
 
-// RemoveMember implements api.Cluster. Its address is forgotten with it.
+// RemoveMember implements apiserver.Cluster. Its address is forgotten with it.
 func (r *replica) RemoveMember(ctx context.Context, id string) error {
 	if err := r.Remove(ctx, id); err != nil {
 		return clusterError(err)
@@ -124,7 +126,7 @@ func stale(known map[string]registry.Member, servers []raftnode.Server, applies 
 
 func clusterError(err error) error {
 	if errors.Is(err, raftnode.ErrNotFit) || errors.Is(err, raftnode.ErrQuorum) || errors.Is(err, raftnode.ErrNotMember) {
-		return &api.ClusterRefusal{Why: err.Error(), Unknown: errors.Is(err, raftnode.ErrNotMember)}
+		return &apiserver.ClusterRefusal{Why: err.Error(), Unknown: errors.Is(err, raftnode.ErrNotMember)}
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/internal/queue/natsq"
@@ -47,11 +48,11 @@ func QueueRefused(err error) error {
 }
 
 // OpenTokens reads the API's token file. It returns nil if the fleet has none.
-func OpenTokens(fleet *config.Fleet, log *slog.Logger) (*api.Tokens, error) {
+func OpenTokens(fleet *config.Fleet, log *slog.Logger) (*apiserver.Tokens, error) {
 	if fleet.API.TokensFile == "" {
 		return nil, nil
 	}
-	tokens, err := api.OpenTokens(fleet.API.TokensFile, log)
+	tokens, err := apiserver.OpenTokens(fleet.API.TokensFile, log)
 	return tokens, exitcode.WrongInput(err)
 }
 

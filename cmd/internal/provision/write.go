@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/queue/natsq"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
@@ -95,7 +95,7 @@ func (p Plan) writeAdmin() (shared, error) {
 	if err != nil {
 		return shared{}, err
 	}
-	token, holder, err := api.NewToken("admin", api.RoleAdmin, time.Time{})
+	token, holder, err := apiserver.NewToken("admin", apiserver.RoleAdmin, time.Time{})
 	if err != nil {
 		return shared{}, err
 	}

@@ -107,6 +107,20 @@ func traceImports(t *testing.T, start string) map[string]string {
 	return chains
 }
 
+// TestClientImportsNoServer: a program that asks a fleet must not have to compile one.
+func TestClientImportsNoServer(t *testing.T) {
+	shared := []string{
+		"coordinator/apitypes", "coordinator/internal/protocol", "coordinator/recovery", "coordinator/rollout/diff",
+		"storage/registry", "storage/trace/listing",
+	}
+
+	for imported, chain := range traceImports(t, "coordinator/api") {
+		if isWithin(imported, "coordinator", "storage", "internal/queue/natsq") && !slices.Contains(shared, imported) {
+			t.Errorf("%s: put the type that the client needs into coordinator/apitypes", chain)
+		}
+	}
+}
+
 func TestIndirectImportsAreFound(t *testing.T) {
 	const want = "storage/registry → internal/memory/variant → internal/memory/workloads/presets"
 	if got := traceImports(t, registryFolder)["internal/memory/workloads/presets"]; got != want {

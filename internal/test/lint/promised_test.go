@@ -58,7 +58,8 @@ func TestEnumeratedValuesStay(t *testing.T) {
 var notEnumerated = strings.Fields(`outcome.Where runtable.Reason sim.Fault recovery.Work devfleet.AgentKind
 	recorder.State registry.Feature virtualgpu.Kind virtualgpu.Values
 	advice args asked batch bucket card_name cell checksum command content_hash description driver env file fits_why
-	function gpu id loopback_host name parameter patchType path region signal stem subject title torch value workload`)
+	function gpu id jobs loopback_host name parameter patchType path region signal stem subject title torch value
+	workload`)
 
 // valueLists are variables and constants whose values reach JSON in a way that follow cannot see.
 var valueLists = map[string]symbol{

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
@@ -47,7 +47,7 @@ that writes, give the new one the team of the old.`,
 }
 
 func (a *app) makeToken(f newToken) error {
-	role, err := api.ParseRole(f.role)
+	role, err := apiserver.ParseRole(f.role)
 	if err != nil {
 		return exitcode.WrongInput(err)
 	}
@@ -58,7 +58,7 @@ func (a *app) makeToken(f newToken) error {
 	if f.expires > 0 {
 		end = time.Now().Add(f.expires)
 	}
-	token, holder, err := api.NewToken(f.name, role, end)
+	token, holder, err := apiserver.NewToken(f.name, role, end)
 	if err != nil {
 		return exitcode.WrongInput(err)
 	}
@@ -119,7 +119,7 @@ func (f newToken) namesOneFileTwice() bool {
 }
 
 // showToken prints the holder's line, and the token unless that is empty.
-func (a *app) showToken(token string, holder api.Holder) (err error) {
+func (a *app) showToken(token string, holder apiserver.Holder) (err error) {
 	switch {
 	case a.JSON:
 		err = json.NewEncoder(a.Out).Encode(struct {

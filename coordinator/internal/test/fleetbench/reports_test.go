@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -68,11 +69,11 @@ func startReportFleet(b *testing.B) *reportFleet {
 
 // writeTokens creates the jobs' tokens, and returns an admin's.
 func (f *reportFleet) writeTokens(path string) api.Token {
-	admin, holder, err := api.NewToken("admin", api.RoleAdmin, time.Time{})
+	admin, holder, err := apiserver.NewToken("admin", apiserver.RoleAdmin, time.Time{})
 	must(f.b, err)
 	lines := []string{holder.Line()}
 	for i := range reportTokens {
-		token, holder, err := api.NewToken(fmt.Sprint("job-", i), api.RoleJob, time.Time{})
+		token, holder, err := apiserver.NewToken(fmt.Sprint("job-", i), apiserver.RoleJob, time.Time{})
 		must(f.b, err)
 		f.tokens = append(f.tokens, token.Reveal())
 		lines = append(lines, holder.Line())

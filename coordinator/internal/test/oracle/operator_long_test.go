@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/toyfleet"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -27,7 +28,8 @@ func (leading) LeaderID() string { return "a" }
 // serve returns the address of an API at a fleet's present leader.
 func serve(r *toyfleet.Rig) string {
 	fleet := r.Serve()
-	handler, err := api.New(api.Deps{ID: "a", Sweeps: fleet, Registry: leading{fleet}, Traces: fleet, Agents: fleet})
+	handler, err := apiserver.New(apiserver.Deps{ID: "a", Sweeps: fleet, Registry: leading{fleet}, Traces: fleet,
+		Agents: fleet})
 	r.Must(err)
 	server := httptest.NewServer(handler)
 	r.T.Cleanup(server.Close)

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/toyfleet"
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/proto"
@@ -59,9 +60,9 @@ func (r team) must(err error) {
 
 // read starts a new API each time, because that keeps the list of agents for longer than a step of a history takes.
 func (r team) read(fleet toyfleet.Served, id proto.MatrixID) (v TeamView) {
-	handler, err := api.New(api.Deps{ID: "a", Sweeps: fleet, Registry: fleet, Traces: fleet, Agents: fleet})
+	handler, err := apiserver.New(apiserver.Deps{ID: "a", Sweeps: fleet, Registry: fleet, Traces: fleet, Agents: fleet})
 	r.must(err)
-	handler, err = web.New(handler, api.BuiltInClient, slog.New(slog.DiscardHandler))
+	handler, err = web.New(handler, apiserver.BuiltInClient, slog.New(slog.DiscardHandler))
 	r.must(err)
 	server := httptest.NewServer(handler)
 	defer server.Close()

@@ -19,7 +19,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/formula"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -71,7 +71,7 @@ func TestAPinSaysThatItDoesNotFit(t *testing.T) {
 
 // serve returns the address of a fleet's API.
 func serve(t *testing.T, fleet ReasonFleet) string {
-	handler, err := api.New(api.Deps{ID: "a", Sweeps: fleet, Registry: fleet, Traces: fleet, Agents: fleet})
+	handler, err := apiserver.New(apiserver.Deps{ID: "a", Sweeps: fleet, Registry: fleet, Traces: fleet, Agents: fleet})
 	if err != nil {
 		t.Fatal(err)
 	}

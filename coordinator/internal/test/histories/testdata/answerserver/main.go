@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/apiserver"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -59,7 +59,7 @@ func open(path string) (http.Handler, error) {
 		}
 	}
 	f.view = machine.View()
-	return api.New(api.Deps{ID: "a", Sweeps: &f, Registry: &f, Traces: &f, Agents: &f})
+	return apiserver.New(apiserver.Deps{ID: "a", Sweeps: &f, Registry: &f, Traces: &f, Agents: &f})
 }
 
 func (f *folder) View() registry.View                               { return f.view }
