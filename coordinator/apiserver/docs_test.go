@@ -116,7 +116,7 @@ func TestDocumentListsCodes(t *testing.T) {
 // TestDocumentShowsTheExample: the Go lines of the document are those of Example,
 // which compile.
 func TestDocumentShowsTheExample(t *testing.T) {
-	source, err := os.ReadFile("example_test.go")
+	source, err := os.ReadFile("../api/example_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
