@@ -11,16 +11,22 @@ import (
 
 // outdateStepless puts the results of users' jobs out of date if their recordings do not show which sizes the jobs have
 // reached. Their answers are not trusted either way, but from now on --remeasure and rollout policies measure them
-// again. That waits until an agent of their GPU model and driver is online.
+// again. That would be in vain while an agent of their GPU model and driver finds no steps, and a policy
+// would measure without end.
 func (t *jobTerm) outdateStepless(ctx context.Context, agents map[proto.Pool][]proto.AgentInfo) error {
 	view := t.registry.View()
+	isOlder := func(a proto.AgentInfo) bool { return !a.FindsSteps }
+	canMeasure := map[proto.Pool]bool{}
+	for pool, online := range agents {
+		canMeasure[pool] = !slices.ContainsFunc(online, isOlder)
+	}
 	maps.DeleteFunc(t.stepless, func(key registry.Key, _ bool) bool {
 		r := t.records.Get(key)
 		return r.FindRecordingWithoutSteps().Index < view.Inventory.Increases.NewestOf(key.Origin, &r.Cell).Index
 	})
 	var due []registry.Key
 	for key := range t.stepless {
-		if _, isOnline := agents[poolOfRecord(t.records.Get(key))]; isOnline {
+		if canMeasure[poolOfRecord(t.records.Get(key))] {
 			due = append(due, key)
 		}
 	}

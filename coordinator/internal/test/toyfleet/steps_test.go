@@ -112,8 +112,13 @@ func sweepWithOlderAgents(t *testing.T, m Matrix) *Rig {
 	r.GPUs[0].FindsNoSteps = true
 	id := r.SweepToy(m)
 	before := r.askToy(virtualDriver, 40)
+	runs := len(r.Toy.Runs)
+	r.RestLong()
 	wantDoubt(r, ofLength(40), warning.OutOfDate, "upgrade all coordinators and agents")
 	wantStanding(r, id, "an earlier release")
+	if len(r.Toy.Runs) > runs {
+		t.Errorf("agents that find no steps have made %d more runs", len(r.Toy.Runs)-runs)
+	}
 
 	r.GPUs[0].FindsNoSteps = false
 	reachUpTo(r, proto.MaxSeqLen)
