@@ -7,6 +7,9 @@
 //	dispatch  issues tasks, publishes them, audits the queue and the agents
 //	predict   replays recordings, makes programs of them, fits coefficients
 //	rollout   sweeps standing orders on new stacks and compares sweeps
+//	reviser   stores a revision whenever a formula changes (in internal/formulas)
+//	upkeep    removes unused objects from the trace store, and heals it
+//	outage    says which service or agent the sweeps wait for
 //	quota     answers how much memory a run needs
 //	api       is what people and programs ask
 //
@@ -37,9 +40,11 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/dispatch"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/suspicion"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/internal/base/validate"
 	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/internal/status/metric"
@@ -66,20 +71,8 @@ type Registry interface {
 	Leadership() (leading bool, changed <-chan struct{})
 }
 
-// Queue is the part of the work queue that a coordinator uses; see queue.Queue
-// for how each method fails.
-type Queue interface {
-	Publish(ctx context.Context, tasks []proto.Task) (n int, err error)
-	Waiting(ctx context.Context) (map[proto.TaskID]bool, error)
-	Remove(ctx context.Context, pool proto.Pool, ids []proto.TaskID) error
-	NextReport(ctx context.Context) (queue.Report, error)
-	ReportsPending(ctx context.Context) (int, error)
-	Agents(ctx context.Context) ([]proto.AgentInfo, error)
-	SignedOff() []proto.AgentInfo
-	Room(ctx context.Context) error
-	Unserved() error
-	Tell(ctx context.Context, pool proto.Pool, c proto.Control) error
-}
+// Queue is the part of the work queue that a coordinator uses.
+type Queue = outage.Queue
 
 // Traces reads recordings, and keeps the programs that are made from them; see
 // trace.Store for how it fails.
@@ -111,7 +104,7 @@ func (c Config) Validate() error {
 	errs.AddIf(c.AuditEvery < 0 || c.Pause < 0, "audit interval and pause cannot be negative")
 	errs.AddIf(c.ReplayWorkers < 0 || c.TasksPerPool < 0, "replay workers and tasks per pool cannot be negative")
 	errs.AddIf(c.ForgetOfflineAfter < 0, "the time after which offline GPUs are forgotten cannot be negative")
-	return errors.Join(append(errs, c.Retention.validate())...)
+	return errors.Join(append(errs, c.Retention.Validate())...)
 }
 
 func (c Config) withDefaults() Config {
@@ -119,7 +112,6 @@ func (c Config) withDefaults() Config {
 	c.Pause = cmp.Or(c.Pause, time.Second)
 	c.TasksPerPool = cmp.Or(c.TasksPerPool, 512)
 	c.ReplayWorkers = cmp.Or(c.ReplayWorkers, runtime.GOMAXPROCS(0))
-	c.Retention.Every = cmp.Or(c.Retention.Every, 6*time.Hour)
 	return c
 }
 
@@ -145,14 +137,13 @@ type Deps struct {
 type Coordinator struct {
 	cfg      Config
 	registry Registry
-	queue    watchedQueue
+	queue    outage.WatchedQueue
 	workers
-	retention retention
-	troubles  *troubles
-	panics    *recovery.Catcher
-	now       func() time.Time
-	log       *slog.Logger
-	metrics   *metrics
+	troubles *outage.Troubles
+	panics   *recovery.Catcher
+	now      func() time.Time
+	log      *slog.Logger
+	metrics  *metrics
 }
 
 // workers carry out what the leader's loop has planned.
@@ -161,6 +152,7 @@ type workers struct {
 	dispatch *dispatch.Dispatcher
 	predict  *predict.Predictor
 	rollout  *rollout.Rollouts
+	upkeep   *upkeep.Keeper
 	// setAside are the agents whose results do not count, as of the leader's last audit.
 	setAside atomic.Pointer[map[proto.AgentID]proto.SetAside]
 	survey   atomic.Pointer[jobchange.Survey]
@@ -182,12 +174,12 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	if deps.Now == nil {
 		deps.Now = time.Now
 	}
-	trouble := &troubles{now: deps.Now, at: map[Part]Trouble{}}
+	trouble := outage.NewTroubles(deps.Now)
 	c := &Coordinator{
-		cfg: cfg.withDefaults(), registry: preparing{deps.Registry}, queue: watchedQueue{deps.Queue, trouble},
-		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)),
+		cfg: cfg.withDefaults(), registry: preparing{deps.Registry}, queue: trouble.WatchQueue(deps.Queue),
+		troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)),
 	}
-	if err := errors.Join(metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()),
+	if err := errors.Join(metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.Gauge()),
 		c.makeWorkers(deps)); err != nil {
 		return nil, fmt.Errorf("register coordinator metrics: %w", err)
 	}
@@ -207,7 +199,17 @@ func (c *Coordinator) makeWorkers(deps Deps) (err error) {
 	if err != nil {
 		return err
 	}
-	c.predict, err = predict.New(c.cfg.ReplayWorkers, predict.Deps{Registry: c.registry, Traces: watchedTraces{deps.Traces, c.troubles}, Panics: c.panics, Log: c.log, Metrics: deps.Metrics})
+	c.predict, err = predict.New(c.cfg.ReplayWorkers, predict.Deps{
+		Registry: c.registry, Traces: c.troubles.WatchTraces(deps.Traces), Panics: c.panics,
+		Log: c.log, Metrics: deps.Metrics,
+	})
+	if err != nil {
+		return err
+	}
+	c.upkeep, err = upkeep.New(upkeep.Config{AuditEvery: c.cfg.AuditEvery, Retention: c.cfg.Retention}, upkeep.Deps{
+		Registry: c.registry, Queue: c.queue, Store: deps.Garbage, Request: c.request,
+		ReportsTaken: c.dispatch.ReportsTaken, Log: c.log, Metrics: deps.Metrics, Now: c.now,
+	})
 	if err != nil {
 		return err
 	}
@@ -224,6 +226,9 @@ func (c *Coordinator) Backlogs() map[proto.MatrixID]proto.Backlog { return c.pre
 
 // Panics returns the background tasks that have panicked on this node.
 func (c *Coordinator) Panics() []recovery.Panic { return c.panics.List() }
+
+// Troubles returns the services that this node cannot use while it leads.
+func (c *Coordinator) Troubles() []Trouble { return c.troubles.List() }
 
 // BeginQuestion makes the sweeps leave a processor to a user's question, until done is called.
 func (c *Coordinator) BeginQuestion() (done func()) { return c.predict.BeginQuestion() }
@@ -265,10 +270,10 @@ var errLeadershipLost = errors.New("leadership lost")
 // them cannot go on, and joins them. It returns the first cause.
 func (c *Coordinator) lead(parent context.Context) error {
 	duties, ctx := errgroup.WithContext(parent)
-	defer c.troubles.over(allParts()...) // another leader knows its own
+	defer c.troubles.EndAll() // another leader knows its own
 	term := c.begin(nil)
-	runs := []func(context.Context) error{term.run, c.intake, term.reports.run, c.retain, c.watchStore, c.watch}
-	runs = append(runs, c.keepStoreMarked, c.judgeStoredTraining)
+	runs := []func(context.Context) error{term.run, c.intake, term.reports.run, c.watch}
+	runs = append(runs, c.upkeep.Retain, c.upkeep.Watch, c.upkeep.KeepMarked, c.judgeStoredTraining)
 	for _, run := range runs {
 		duties.Go(func() error { return run(ctx) })
 	}

@@ -6,38 +6,32 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/metric"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
-)
-
-// What became of a look for garbage: the values of a label.
-const (
-	collectDone    = "done"
-	collectDry     = "dry_run"
-	collectRefused = "refused"
-	collectFailed  = "failed"
 )
 
 // metrics are what this node counts itself, its parts' apart; the rest is read off
 // its replica whenever it is asked (replicaGauges).
 type metrics struct {
-	results                     *prometheus.CounterVec
-	late, unreadable, foreign   prometheus.Counter // results that changed nothing
-	collections, removedObjects *prometheus.CounterVec
-	removedBytes, examined      prometheus.Counter
+	results                   *prometheus.CounterVec
+	late, unreadable, foreign prometheus.Counter // results that changed nothing
+	examined                  prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
-		results:        metric.Counters("results_total", "Results accepted by this node as the leader, by outcome.", "outcome", texts(proto.Outcomes())...),
-		late:           metric.Counter("results_late_total", "Results that were ignored because their task was already finished, cancelled or reissued."),
-		unreadable:     metric.Counter("reports_dropped_total", "Results that were dropped because they could not be decoded or were too large."),
-		foreign:        metric.Counter("results_foreign_total", "Results that were rejected because they named another agent, or came from another GPU or driver than the task's."),
-		collections:    metric.Counters("collections_total", "Garbage collection runs on the trace store, by result.", "result", collectDone, collectDry, collectRefused, collectFailed),
-		removedObjects: metric.Counters("collected_objects_total", "Objects that this node removed from the trace store, by kind.", "kind", texts(trace.ObjectKinds())...),
-		removedBytes:   metric.Counter("collected_bytes_total", "Bytes that this node removed from the trace store."),
-		examined:       metric.Counter("plan_examined_total", "Cells that this coordinator examined to decide what to run next."),
+		results: metric.Counters("results_total",
+			"Results accepted by this node as the leader, by outcome.",
+			"outcome", texts(proto.Outcomes())...),
+		late: metric.Counter("results_late_total",
+			"Results that were ignored because their task was already finished, cancelled or reissued."),
+		unreadable: metric.Counter("reports_dropped_total",
+			"Results that were dropped because they could not be decoded or were too large."),
+		foreign: metric.Counter("results_foreign_total",
+			"Results that were rejected because they named another agent, or came from "+
+				"another GPU or driver than the task's."),
+		examined: metric.Counter("plan_examined_total",
+			"Cells that this coordinator examined to decide what to run next."),
 	}
-	return m, metric.Register(reg, m.results, m.late, m.unreadable, m.foreign, m.collections, m.removedObjects, m.removedBytes, m.examined)
+	return m, metric.Register(reg, m.results, m.late, m.unreadable, m.foreign, m.examined)
 }
 
 func texts[T ~string](values []T) []string {

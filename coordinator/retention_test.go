@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -191,21 +190,6 @@ func TestCollectRefuses(t *testing.T) {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
-	t.Run("after a restore", func(t *testing.T) {
-		var q retention
-		now, v := time.Now(), registry.View{Restored: 7}
-		for _, at := range []time.Duration{0, day} {
-			if d, ok := q.restoredFor(v, now.Add(at)); !ok || d != at {
-				t.Errorf("after %s it is %s, %v", at, d, ok)
-			}
-		}
-		if d, _ := q.restoredFor(registry.View{Restored: 9}, now.Add(9*day)); d != 0 {
-			t.Errorf("another restore is %s old", d)
-		}
-		if _, ok := q.restoredFor(registry.View{}, now); ok {
-			t.Error("never restored, and yet")
-		}
-	})
 }
 
 // TestCollectBesideUploads: an old object that an agent puts again while garbage
@@ -239,7 +223,7 @@ func TestCollectWaitsForReports(t *testing.T) {
 	s.put(trace.KindTrace, digest("older"), day)
 	// Ten days go by in which something always waits.
 	s.put(trace.KindTrace, digest("waiting"), -day) // reported right then
-	c.now = func() time.Time { return time.Now().Add(10 * day) }
+	c.upkeep.Now = func() time.Time { return time.Now().Add(10 * day) }
 	got, err := c.Collect(f.ctx, CollectRequest{Keep: 7 * day})
 	if err != nil || got.Removed != 1 || got.Young != 1 || s.keys() != string(digest("waiting")) {
 		t.Errorf("%+v, %v; left %s", got, err, s.keys())
@@ -286,55 +270,5 @@ func TestRetain(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-// TestEveryReferenceCounts: whatever digest a record or a program may hold, the
-// object of it stays. A new field that holds one fails here until it counts.
-func TestEveryReferenceCounts(t *testing.T) {
-	n := 0
-	var record registry.Record
-	var program registry.Program
-	for _, into := range []any{&record, &program} {
-		fillDigests(reflect.ValueOf(into).Elem(), &n, 0)
-	}
-	v := registry.View{Records: registry.Records{}.With(&record), Programs: map[registry.FamilyKey]*registry.Program{{}: &program}}
-	refers := referred(v)
-	for i := 1; i <= n; i++ {
-		if !refers[digest(fmt.Sprintf("d%d-", i))] {
-			t.Errorf("digest %d of %d is taken for garbage: %+v %+v", i, n, record, program)
-		}
-	}
-	if n < 9 {
-		t.Errorf("only %d places hold a digest", n)
-	}
-}
-
-// fillDigests puts a digest of its own wherever a value can hold one.
-func fillDigests(v reflect.Value, n *int, depth int) {
-	if depth > 12 || !v.CanSet() {
-		return
-	}
-	switch v.Kind() {
-	case reflect.String:
-		if v.Type() == reflect.TypeFor[proto.Digest]() {
-			*n++
-			v.SetString(string(digest(fmt.Sprintf("d%d-", *n))))
-		}
-	case reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		fillDigests(v.Elem(), n, depth+1)
-	case reflect.Slice:
-		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-		for i := range v.Len() {
-			fillDigests(v.Index(i), n, depth+1)
-		}
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Type() == reflect.TypeFor[registry.Record]() && v.Type().Field(i).Name == "Earlier" && depth > 0 {
-				continue // an earlier measurement has none of its own
-			}
-			fillDigests(v.Field(i), n, depth+1)
-		}
 	}
 }

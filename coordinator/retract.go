@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -131,8 +132,8 @@ func describeRetraction(before, after registry.View) Retraction {
 			out.Refitted = append(out.Refitted, group)
 		}
 	}
-	stillUsed := referred(after)
-	for digest := range referred(before) {
+	stillUsed := upkeep.Referred(after)
+	for digest := range upkeep.Referred(before) {
 		if digest != "" && !stillUsed[digest] {
 			out.Traces++
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/coordinatortest"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
@@ -248,10 +249,11 @@ func TestAMatrixRunsAgainWhenSubmittedAfterATorchUpgrade(t *testing.T) {
 		report, _ = v.Report(second)
 		return len(report.Open) > 0
 	})
-	if waits := WaitsForAgents(report, []proto.AgentInfo{old}); len(waits) != 1 || !strings.Contains(waits[0].Message, "has torch 2.15.0") {
+	if waits := outage.WaitsForAgents(report, []proto.AgentInfo{old}); len(waits) != 1 ||
+		!strings.Contains(waits[0].Message, "has torch 2.15.0") {
 		t.Errorf("with an agent of the old torch: %+v", waits)
 	}
-	if waits := WaitsForAgents(report, []proto.AgentInfo{old, upgraded}); len(waits) != 0 {
+	if waits := outage.WaitsForAgents(report, []proto.AgentInfo{old, upgraded}); len(waits) != 0 {
 		t.Errorf("with agents of both: %+v", waits)
 	}
 	w.announce(old)

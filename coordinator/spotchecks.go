@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -183,13 +184,13 @@ const deleteTime = 5 * time.Second
 // deleteTraces deletes the recordings that went with a spot check's sweep. Nothing else has them, since a trace names
 // its cell. They would soon outnumber all others, which keeps the garbage collection from running.
 func (t *jobTerm) deleteTraces(ctx context.Context, before registry.View, sweep *registry.Sweep) {
-	store := t.retention.garbage
+	store := t.upkeep.Store
 	if store == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, deleteTime)
 	defer cancel()
-	inUse := referred(t.registry.View())
+	inUse := upkeep.Referred(t.registry.View())
 	for _, id := range sweep.Cells {
 		for _, run := range before.RecordOf(sweep, id).Runs {
 			if run.Trace == nil || inUse[run.Trace.Digest] {

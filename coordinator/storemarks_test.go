@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -44,7 +45,7 @@ func newFleetWithoutMembers(t *testing.T, folder string) markingFleet {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var duty sync.WaitGroup
-	duty.Go(func() { m.keepStoreMarked(ctx) }) //nolint:errcheck // it returns none
+	duty.Go(func() { m.upkeep.KeepMarked(ctx) }) //nolint:errcheck // it returns none
 	m.stop = func() {
 		cancel()
 		duty.Wait()
@@ -78,7 +79,7 @@ func (m markingFleet) collectAll(t *testing.T, r CollectRequest) (Collection, er
 	if _, err := m.begin(nil).Round(t.Context(), true); err != nil { // it finds that no report waits
 		t.Fatal(err)
 	}
-	r.Keep = LeastKeep
+	r.Keep = upkeep.LeastKeep
 	r.Force = true
 	return m.Collect(t.Context(), r)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/access/ownership"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
+	"github.com/oomfleet/oomfleet/coordinator/internal/refusal"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -19,23 +20,11 @@ import (
 // ErrUnknownSweep is returned for an id that names no sweep.
 var ErrUnknownSweep = errors.New("there is no such sweep")
 
-// RefusedError is returned when the registry refuses a command that a person
-// asked for. Nothing was changed, and the same again is refused again.
-type RefusedError struct {
-	// Why is a sentence for people.
-	Why string
-	// Cause is set where a client acts on it.
-	Cause proto.ProblemCause
-	// LeftToOthers says that Why names outdated matrices of other teams.
-	LeftToOthers bool
-}
+// RefusedError is returned when the registry refuses a command that a person asked for.
+type RefusedError = refusal.Error
 
-// Error is the registry's sentence.
-func (e *RefusedError) Error() string { return "request refused: " + e.Why }
-
-// ErrAgentsUnknown is returned when a matrix names what is installed, and the queue
-// does not say which agents there are.
-var ErrAgentsUnknown = errors.New("the agents that the matrix asks for cannot be listed")
+// ErrAgentsUnknown is returned when a request depends on the agents, and the queue does not say which there are.
+var ErrAgentsUnknown = refusal.ErrAgentsUnknown
 
 // SubmitRequest is a matrix as a person submits it.
 type SubmitRequest struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/dispatch"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/reviser"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
@@ -33,7 +34,7 @@ type Term struct {
 	rollout     *rollout.Term
 	gpus        *gpuTerm
 	jobs        *jobTerm
-	revisions   *revisionTerm
+	revisions   *reviser.Term
 	// reports works beside the rounds.
 	reports *reportTerm
 	// unjudged: cells have settled since sweeps were compared last.
@@ -54,9 +55,13 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 	return &Term{
 		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
 		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(),
-		gpus: c.newGPUTerm(), revisions: &revisionTerm{Coordinator: c}, jobs: c.newJobTerm(),
+		gpus: c.newGPUTerm(), revisions: c.newRevisionTerm(), jobs: c.newJobTerm(),
 		reports: c.newReportTerm(),
 	}
+}
+
+func (c *Coordinator) newRevisionTerm() *reviser.Term {
+	return reviser.Begin(reviser.Deps{Registry: c.registry, Panics: c.panics, Now: c.now})
 }
 
 // NewTerm begins a term that starts no goroutine and does nothing yet. spawn is
@@ -113,7 +118,8 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 		}
 	}
 	t.forget(t.c.registry.View())
-	if err = t.revisions.store(ctx, t.c.registry.View(), auditDue); err != nil { // first, since it must not wait for a queue that is down
+	// This comes first, since it must not wait for a queue that is down.
+	if err = t.revisions.Store(ctx, t.c.registry.View(), auditDue); err != nil {
 		return 0, err
 	}
 	if auditDue {
@@ -128,7 +134,7 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 	}
 	view := t.c.registry.View()
 	if err == nil {
-		err = t.revisions.store(ctx, view, false)
+		err = t.revisions.Store(ctx, view, false)
 	}
 	if err == nil {
 		err = t.carryOut(ctx, view)
@@ -183,7 +189,7 @@ func (t *Term) forget(v registry.View) {
 	t.rollout.Forget()
 	t.gpus = t.c.newGPUTerm()
 	t.jobs = t.c.newJobTerm()
-	t.revisions = &revisionTerm{Coordinator: t.c}
+	t.revisions = t.c.newRevisionTerm()
 }
 
 // carryOut does what the plan for this view wants. Settlements come first, so
@@ -205,7 +211,7 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 	}
 	t.predict.Start(ctx, actions)
 	if !actions.NeedsTraces {
-		t.c.troubles.over(PartTraces, PartPrograms)
+		t.c.troubles.End(PartTraces, PartPrograms)
 	}
 	return t.dispatch.Issue(ctx, view.AppliedIndex, t.c.putAnchorsFirst(actions.Issue))
 }

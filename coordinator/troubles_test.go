@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/oomfleet/oomfleet/internal/queue"
 	"github.com/oomfleet/oomfleet/proto"
@@ -157,26 +155,6 @@ func TestTroublesEnd(t *testing.T) {
 				t.Errorf("%+v", got)
 			}
 		})
-	}
-}
-
-// TestTroubleOfAnEndingTerm: what ends with its context says nothing of a part,
-// and a long message is cut.
-func TestTroubleOfAnEndingTerm(t *testing.T) {
-	list := &troubles{now: time.Now, at: map[Part]Trouble{}}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	list.note(ended, PartQueue, ended.Err())
-	if got := list.list(); len(got) > 0 {
-		t.Errorf("%+v", got)
-	}
-	var wg sync.WaitGroup
-	for range 4 {
-		wg.Go(func() { list.note(t.Context(), PartPrograms, errors.New(strings.Repeat("x", 10_000))) })
-	}
-	wg.Wait()
-	if got := list.list(); len(got) != 1 || len(got[0].Message) > troubleLimit+3 {
-		t.Errorf("%+v", got)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
@@ -211,7 +212,7 @@ func (s faultScene) serve(t *testing.T, hostPattern string) *httptest.Server {
 	report.Open = []proto.OpenCells{{GPU: sceneGPU, Driver: sceneDriver, Since: time.Now().Add(-time.Hour)}}
 	report.Cells[0].Reason = s.failure
 	report.Waits = lists.Map(s.troubles, coordinator.Trouble.Wait)
-	report.Waits = append(report.Waits, coordinator.WaitsForAgents(report, agents)...)
+	report.Waits = append(report.Waits, outage.WaitsForAgents(report, agents)...)
 	cluster := api.ClusterStatus{Leader: "a", Voters: 3, Answering: 3}
 	for _, id := range []string{"a", "b", "c"} {
 		host := "oomfleet-" + id + ".oomfleet.svc.cluster.local"

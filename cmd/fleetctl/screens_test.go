@@ -10,7 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/clitest"
-	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -155,7 +155,7 @@ func TestSweepByName(t *testing.T) {
 	mux.HandleFunc("GET /v1/sweeps/{id}", func(w http.ResponseWriter, r *http.Request) {
 		if r.PathValue("id") == string(newest.ID) {
 			report := aSweep()
-			report.Submitted, report.Waits = time.Now().Add(-2*time.Minute), coordinator.WaitsForAgents(report, nil)
+			report.Submitted, report.Waits = time.Now().Add(-2*time.Minute), outage.WaitsForAgents(report, nil)
 			answer(w, report)
 			return
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -69,7 +70,7 @@ func TestTroublesAreSaid(t *testing.T) {
 					report.Waits = append(report.Waits, trouble.Wait())
 				}
 				if tt.agents {
-					report.Waits = append(report.Waits, coordinator.WaitsForAgents(report, nil)...)
+					report.Waits = append(report.Waits, outage.WaitsForAgents(report, nil)...)
 				}
 				if err := cli.WriteJSON(w, report); err != nil {
 					t.Error(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -39,7 +40,7 @@ func (s *server) registerProgress(h huma.API) {
 			}
 			if len(left) > 0 {
 				out.Waits = s.waits(ctx, sweep.ID, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
-					return coordinator.Unserved(sweep.Origin, left, agents)
+					return outage.Unserved(sweep.Origin, left, agents)
 				})
 			}
 			isFinished := out.State != registry.SweepRunning && !out.Fitting

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/revision"
 	"github.com/oomfleet/oomfleet/coordinator/internal/status/sweepstate"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
@@ -84,9 +85,9 @@ func (s *server) registerSweeps(h huma.API) {
 			_, checks := view.CheckProgress(sweep)
 			forAgents := func(agents []proto.AgentInfo) []proto.Wait {
 				if report.State != registry.SweepRunning {
-					return coordinator.Unserved(report.Origin, checks, agents)
+					return outage.Unserved(report.Origin, checks, agents)
 				}
-				return coordinator.WaitsForAgents(report, agents)
+				return outage.WaitsForAgents(report, agents)
 			}
 			if report.State == registry.SweepRunning || len(checks) > 0 {
 				report.Waits = s.waits(ctx, sweep.ID, in.Authorization, forAgents)

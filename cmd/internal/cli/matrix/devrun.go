@@ -11,8 +11,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/devfleet"
-	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -140,7 +140,7 @@ func (a *app) submitAndFollow(
 	if err != nil {
 		return a.Explain(err)
 	}
-	unserved := lists.Keep(coordinator.WaitsForAgents(report, agents.Agents), func(w proto.Wait) bool {
+	unserved := lists.Keep(outage.WaitsForAgents(report, agents.Agents), func(w proto.Wait) bool {
 		return w.Reason == proto.WaitNoAgent
 	})
 	if len(unserved) > 0 {

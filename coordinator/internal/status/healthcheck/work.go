@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
@@ -92,7 +92,7 @@ func reportWaitingCells(view registry.View, online []proto.AgentInfo) (found []h
 	}
 	for s, n := range cells {
 		open := []registry.StackCells{{GPU: s.gpu, Driver: s.driver, Cells: n}}
-		waits := coordinator.Unserved(s.origin, open, online)
+		waits := outage.Unserved(s.origin, open, online)
 		for _, wait := range waits {
 			// Quarantined agents have their own finding, and those that wait for an idle GPU resume by themselves.
 			areAllSetAside := wait.Cause == proto.StopSetAside && len(waits) == 1

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -86,7 +87,7 @@ func (s *sim) collect() {
 		}
 		var err error
 		s.start(s.root, func() {
-			_, err = n.service.Collect(s.root, coordinator.CollectRequest{Keep: coordinator.LeastKeep})
+			_, err = n.service.Collect(s.root, coordinator.CollectRequest{Keep: upkeep.LeastKeep})
 		}, func() {
 			var refused *coordinator.RefusedError
 			if errors.As(err, &refused) && strings.Contains(refused.Why, "another fleet") {

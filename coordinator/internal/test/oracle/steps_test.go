@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/toyfleet"
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -410,7 +411,7 @@ func (o *oracle) healStore() string {
 }
 
 func (o *oracle) collectGarbage() string {
-	_, err := o.Leader.Collect(o.T.Context(), coordinator.CollectRequest{Keep: coordinator.LeastKeep, Force: true})
+	_, err := o.Leader.Collect(o.T.Context(), coordinator.CollectRequest{Keep: upkeep.LeastKeep, Force: true})
 	o.isRefused(err)
 	return "unused traces are deleted"
 }

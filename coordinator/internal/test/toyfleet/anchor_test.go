@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/apitypes"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/outage"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -233,7 +234,7 @@ func TestAnAnchorWithoutAnAgentGoesWithItsSweep(t *testing.T) {
 	r.setOffline(true)
 	r.RestLong()
 	report, _ := r.Replica.View().Report(id)
-	if waits := coordinator.WaitsForAgents(report, nil); len(r.Tasks) != 1 || len(waits) != 1 {
+	if waits := outage.WaitsForAgents(report, nil); len(r.Tasks) != 1 || len(waits) != 1 {
 		t.Fatalf("the queue has %d tasks, and the sweep waits for %+v", len(r.Tasks), waits)
 	}
 	_, err := r.Leader.Cancel(t.Context(), id)

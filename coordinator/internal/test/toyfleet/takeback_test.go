@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -65,7 +66,7 @@ func (r *Rig) takeBackRemove(id proto.MatrixID) coordinator.Retraction {
 // findGarbage returns the objects that trace gc would delete.
 func (r *Rig) findGarbage() map[proto.Digest]bool {
 	r.T.Helper()
-	found, err := r.Leader.Collect(r.T.Context(), coordinator.CollectRequest{Keep: coordinator.LeastKeep, DryRun: true})
+	found, err := r.Leader.Collect(r.T.Context(), coordinator.CollectRequest{Keep: upkeep.LeastKeep, DryRun: true})
 	r.Must(err)
 	garbage := map[proto.Digest]bool{}
 	for _, object := range found.Garbage {

@@ -1,4 +1,4 @@
-package coordinator
+package outage
 
 import (
 	"cmp"
@@ -132,6 +132,8 @@ func unsettled(r proto.Report) []proto.Wait {
 			w.Cells = o.Cells
 		}
 	}
-	slices.SortFunc(out, func(a, b proto.Wait) int { return cmp.Or(cmp.Compare(a.GPU, b.GPU), cmp.Compare(a.Driver, b.Driver)) })
+	slices.SortFunc(out, func(a, b proto.Wait) int {
+		return cmp.Or(cmp.Compare(a.GPU, b.GPU), cmp.Compare(a.Driver, b.Driver))
+	})
 	return out
 }

@@ -1,4 +1,4 @@
-package coordinator
+package upkeep
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/refusal"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,54 +28,54 @@ type identity struct {
 
 func identityOf(v registry.View) identity { return identity{v.StoreMark(), v.Records.Len() > 0} }
 
-// keepStoreMarked gives the fleet an id, keeps its mark in the trace store, and looks for those of others, until ctx
+// KeepMarked gives the fleet an id, keeps its mark in the trace store, and looks for those of others, until ctx
 // ends.
-func (c *Coordinator) keepStoreMarked(ctx context.Context) error {
-	store := c.retention.garbage
+func (k *Keeper) KeepMarked(ctx context.Context) error {
+	store := k.Store
 	if store == nil {
 		return nil
 	}
-	defer c.retention.otherFleets.Store(nil)
+	defer k.otherFleets.Store(nil)
 	began := time.Now()
 	var marked identity
 	var due time.Time
 	for ctx.Err() == nil {
-		view := c.registry.View()
+		view := k.Registry.View()
 		// A new cluster first has to learn who its members are.
-		if len(view.Sweeps) > 0 || time.Since(began) > c.cfg.AuditEvery {
-			c.nameFleet(ctx, view)
+		if len(view.Sweeps) > 0 || time.Since(began) > k.cfg.AuditEvery {
+			k.nameFleet(ctx, view)
 		}
 		if now := identityOf(view); now.isNews(marked) || time.Now().After(due) {
-			if err := c.markStore(ctx, store, view, marked); err != nil {
-				c.log.Debug("cannot mark the trace store, will retry", "error", err) // its health has its own alert
-				pause(ctx, c.cfg.AuditEvery, nil)
+			if err := k.markStore(ctx, store, view, marked); err != nil {
+				k.Log.Debug("cannot mark the trace store, will retry", "error", err) // its health has its own alert
+				pause(ctx, k.cfg.AuditEvery, nil)
 				continue
 			}
 			if now.id != "" {
 				marked = now
 			}
-			due = time.Now().Add(auditsBetweenMarks * c.cfg.AuditEvery)
+			due = time.Now().Add(auditsBetweenMarks * k.cfg.AuditEvery)
 		}
-		pause(ctx, c.cfg.AuditEvery, c.registry.Changed(view.AppliedIndex))
-		pause(ctx, min(markPause, c.cfg.AuditEvery), nil)
+		pause(ctx, k.cfg.AuditEvery, k.Registry.Changed(view.AppliedIndex))
+		pause(ctx, min(markPause, k.cfg.AuditEvery), nil)
 	}
 	return nil
 }
 
 func (i identity) isNews(last identity) bool { return i.id != "" && i != last }
 
-func (c *Coordinator) nameFleet(ctx context.Context, view registry.View) {
+func (k *Keeper) nameFleet(ctx context.Context, view registry.View) {
 	if view.FleetID != "" || len(view.Members) == 0 {
 		return
 	}
 	name := &registry.NameFleet{ID: view.SuggestFleetID(rand.Text())}
-	if _, err := c.registry.Propose(ctx, registry.Command{NameFleet: name}); err != nil {
-		c.log.Debug("cannot give the fleet an id, will retry", "error", err)
+	if _, err := k.Registry.Propose(ctx, registry.Command{NameFleet: name}); err != nil {
+		k.Log.Debug("cannot give the fleet an id, will retry", "error", err)
 	}
 }
 
 // markStore leaves the fleet's mark. If a restore has replaced the fleet that was there before, its mark goes.
-func (c *Coordinator) markStore(ctx context.Context, store Garbage, view registry.View, before identity) error {
+func (k *Keeper) markStore(ctx context.Context, store Store, view registry.View, before identity) error {
 	now := identityOf(view)
 	if now.id != "" && before.hasCells && before.id != now.id {
 		if err := store.Unmark(ctx, before.id); err != nil {
@@ -86,7 +87,7 @@ func (c *Coordinator) markStore(ctx context.Context, store Garbage, view registr
 		return err
 	}
 	if slices.Contains(fleets, now.id) || now.id == "" || !now.hasCells {
-		c.noteOtherFleets(fleets, now.id)
+		k.noteOtherFleets(fleets, now.id)
 		return nil
 	}
 	// A restored fleet takes over from the one that made its backup. If that one still runs, it writes its mark again,
@@ -96,44 +97,44 @@ func (c *Coordinator) markStore(ctx context.Context, store Garbage, view registr
 			return err
 		}
 	}
-	c.noteOtherFleets(slices.DeleteFunc(fleets, view.IsEarlierMark), now.id)
+	k.noteOtherFleets(slices.DeleteFunc(fleets, view.IsEarlierMark), now.id)
 	return store.Mark(ctx, now.id)
 }
 
-func (c *Coordinator) noteOtherFleets(fleets []string, own string) {
+func (k *Keeper) noteOtherFleets(fleets []string, own string) {
 	others := slices.DeleteFunc(slices.Clone(fleets), func(id string) bool { return id == own })
-	c.retention.otherFleets.Store(&others)
+	k.otherFleets.Store(&others)
 }
 
 // OtherFleets returns the other fleets whose marks the leader has last found in its trace store. A follower has none.
-func (c *Coordinator) OtherFleets() []string {
-	if others := c.retention.otherFleets.Load(); others != nil {
+func (k *Keeper) OtherFleets() []string {
+	if others := k.otherFleets.Load(); others != nil {
 		return *others
 	}
 	return nil
 }
 
 // claimStore refuses a collection in a store that another fleet has marked, since all its objects would look unused.
-func (c *Coordinator) claimStore(ctx context.Context, r CollectRequest) error {
-	store := c.retention.garbage
+func (k *Keeper) claimStore(ctx context.Context, r CollectRequest) error {
+	store := k.Store
 	fleets, err := store.Fleets(ctx)
 	if err != nil {
 		return err
 	}
-	own := c.registry.View().StoreMark()
+	own := k.Registry.View().StoreMark()
 	gone := strings.FieldsFunc(r.ForgetFleet, func(r rune) bool { return r == ',' })
 	for _, id := range gone {
 		if id == own || !slices.Contains(fleets, id) {
-			return &RefusedError{Why: fmt.Sprintf("no other fleet with the id %.40q has marked the trace store", id)}
+			return &refusal.Error{Why: fmt.Sprintf("no other fleet with the id %.40q has marked the trace store", id)}
 		}
 	}
-	c.noteOtherFleets(fleets, own)
+	k.noteOtherFleets(fleets, own)
 	others := slices.DeleteFunc(fleets, func(id string) bool { return id == own || slices.Contains(gone, id) })
 	if len(others) > 0 {
 		const form = "the trace store is also used by the fleet %s, whose recordings would be deleted: " +
 			"give each fleet a store of its own, or restore this one's backup if it has lost its data. " +
 			"If that fleet no longer uses this store, add --forget-fleet %s"
-		return &RefusedError{Why: fmt.Sprintf(form, strings.Join(others, " and "), strings.Join(others, ","))}
+		return &refusal.Error{Why: fmt.Sprintf(form, strings.Join(others, " and "), strings.Join(others, ","))}
 	}
 	if r.DryRun {
 		return nil
@@ -143,6 +144,6 @@ func (c *Coordinator) claimStore(ctx context.Context, r CollectRequest) error {
 			return err
 		}
 	}
-	c.retention.otherFleets.Store(nil)
+	k.otherFleets.Store(nil)
 	return nil
 }

@@ -1,4 +1,4 @@
-package coordinator
+package outage
 
 import (
 	"strings"
@@ -13,14 +13,17 @@ func TestWaitsNameTheMissingStack(t *testing.T) {
 		return proto.CellReport{GPU: "NVIDIA H200", Driver: driver, State: state}
 	}
 	r := proto.Report{State: "running", Origin: proto.OriginMeasured, Cells: []proto.CellReport{
-		cell("580.1", proto.CellPending), cell("580.2", proto.CellRunning), cell("580.2", proto.CellPending), cell("580.3", proto.CellCertified)}}
+		cell("580.1", proto.CellPending), cell("580.2", proto.CellRunning),
+		cell("580.2", proto.CellPending), cell("580.3", proto.CellCertified)}}
 	agent := proto.AgentInfo{Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.1"}}
 	got := WaitsForAgents(r, []proto.AgentInfo{agent})
-	if len(got) != 1 || !strings.HasPrefix(got[0].Message, "2 cells wait") || got[0].Driver != "580.2" || got[0].Reason != proto.WaitNoAgent {
+	if len(got) != 1 || !strings.HasPrefix(got[0].Message, "2 cells wait") ||
+		got[0].Driver != "580.2" || got[0].Reason != proto.WaitNoAgent {
 		t.Errorf("got %+v", got)
 	}
 	agent.Origin = proto.OriginSimulated // a simulated agent serves no measured cell
-	if got := WaitsForAgents(r, []proto.AgentInfo{agent}); len(got) != 2 || !strings.Contains(got[0].Advice, "--origin simulated") || strings.Contains(got[1].Advice, "--origin") {
+	if got := WaitsForAgents(r, []proto.AgentInfo{agent}); len(got) != 2 ||
+		!strings.Contains(got[0].Advice, "--origin simulated") || strings.Contains(got[1].Advice, "--origin") {
 		t.Errorf("got %+v", got)
 	}
 	r.Origin = proto.OriginSimulated
@@ -41,8 +44,9 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	cell := func(state proto.CellState) proto.CellReport {
 		return proto.CellReport{GPU: "NVIDIA H200", Driver: "580.2", State: state}
 	}
-	r := proto.Report{State: "running", Origin: proto.OriginMeasured, Cells: []proto.CellReport{cell(proto.CellRunning), cell(proto.CellPending)},
-		Open: []proto.OpenCells{{GPU: "NVIDIA H200", Driver: "580.2", Cells: 1, Since: since}}}
+	r := proto.Report{State: "running", Origin: proto.OriginMeasured,
+		Cells: []proto.CellReport{cell(proto.CellRunning), cell(proto.CellPending)},
+		Open:  []proto.OpenCells{{GPU: "NVIDIA H200", Driver: "580.2", Cells: 1, Since: since}}}
 	const start = "run fleetctl agent on a node with that GPU"
 	if got := WaitsForAgents(r, nil); len(got) != 1 || !got[0].Since.Equal(since) || got[0].Advice != start ||
 		got[0].Message != "2 cells wait for an agent with NVIDIA H200, driver 580.2, measured: no agent is online" {
@@ -52,7 +56,8 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	if got := WaitsForAgents(r, nil); len(got) != 1 || !strings.HasPrefix(got[0].Message, "1 cell waits for an agent") {
 		t.Errorf("a repeat: %+v", got)
 	}
-	there := proto.AgentInfo{ID: "gpu-1", Origin: proto.OriginMeasured, State: proto.AgentIdle, Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.2"}}
+	there := proto.AgentInfo{ID: "gpu-1", Origin: proto.OriginMeasured, State: proto.AgentIdle,
+		Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.2"}}
 	if got := WaitsForAgents(r, []proto.AgentInfo{there}); len(got) != 0 {
 		t.Errorf("served: %+v", got)
 	}
@@ -73,9 +78,11 @@ func TestWaitsHaveABeginning(t *testing.T) {
 func TestWaitForAnotherCardThanTheAgentsHave(t *testing.T) {
 	r := proto.Report{State: "running", Origin: proto.OriginSimulated,
 		Cells: []proto.CellReport{{GPU: "NVIDIA GeForce RTX 5090", Driver: "580.2", State: proto.CellPending}}}
-	h200 := proto.AgentInfo{Origin: proto.OriginSimulated, State: proto.AgentIdle, Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.2"}}
+	h200 := proto.AgentInfo{Origin: proto.OriginSimulated, State: proto.AgentIdle,
+		Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.2"}}
 	got := WaitsForAgents(r, []proto.AgentInfo{h200})
-	if len(got) != 1 || !strings.HasSuffix(got[0].Message, "no such agent is online") || !strings.Contains(got[0].Advice, "--virtual") {
+	if len(got) != 1 || !strings.HasSuffix(got[0].Message, "no such agent is online") ||
+		!strings.Contains(got[0].Advice, "--virtual") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -1,15 +1,15 @@
-package coordinator
+package upkeep
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
+	"github.com/oomfleet/oomfleet/coordinator/internal/refusal"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -18,18 +18,6 @@ import (
 // LeastKeep is the shortest time for which objects that nothing refers to are
 // kept: an agent's outbox and a person's download get that long.
 const LeastKeep = 24 * time.Hour
-
-// Garbage is what retention needs of the trace store; see trace.Store for how
-// each method fails.
-type Garbage interface {
-	Objects(ctx context.Context) iter.Seq2[trace.StoredObject, error]
-	Remove(ctx context.Context, o trace.StoredObject) error
-	DeleteTrace(ctx context.Context, digest proto.Digest) error
-	Prepare(ctx context.Context) (madeFolder string, err error)
-	Fleets(ctx context.Context) ([]string, error)
-	Mark(ctx context.Context, fleet string) error
-	Unmark(ctx context.Context, fleet string) error
-}
 
 // Retention is how the leader keeps the trace store from growing. The zero value
 // removes nothing by itself.
@@ -41,7 +29,8 @@ type Retention struct {
 	Every time.Duration
 }
 
-func (r Retention) validate() error {
+// Validate returns what is wrong with r, or nil.
+func (r Retention) Validate() error {
 	if r.Keep != 0 && r.Keep < LeastKeep {
 		return fmt.Errorf("objects must be kept for %s at least, not %s", LeastKeep, r.Keep)
 	}
@@ -67,20 +56,16 @@ type CollectRequest struct {
 // MostGarbage is how many objects a Collection lists, and removes at once.
 const MostGarbage = 10_000
 
-// retention is what the collector works on, and what it knows of restores.
-type retention struct {
-	garbage  Garbage      // nil where there is none to be removed
-	missing  atomic.Int64 // see MissingTraces
-	mu       sync.Mutex   // guards the rest
-	restored uint64       // View.Restored as it was seen last
-	since    time.Time    // when it was first seen like that, if it was restored
-
-	otherFleets atomic.Pointer[[]string] // see OtherFleets
+// restoreClock remembers since when this node has known of the last restore.
+type restoreClock struct {
+	mu       sync.Mutex // guards the rest
+	restored uint64     // View.Restored as it was seen last
+	since    time.Time  // when it was first seen like that, if it was restored
 }
 
 // restoredFor is for how long this node has known the restore that the view
 // comes from; ok is false when it was never restored.
-func (r *retention) restoredFor(v registry.View, now time.Time) (d time.Duration, ok bool) {
+func (r *restoreClock) restoredFor(v registry.View, now time.Time) (d time.Duration, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if v.Restored == 0 {
@@ -92,10 +77,10 @@ func (r *retention) restoredFor(v registry.View, now time.Time) (d time.Duration
 	return now.Sub(r.since), true
 }
 
-// retain collects at intervals until ctx ends.
-func (c *Coordinator) retain(ctx context.Context) error {
-	r := c.cfg.Retention
-	if r.Keep == 0 || c.retention.garbage == nil {
+// Retain collects at intervals until ctx ends.
+func (k *Keeper) Retain(ctx context.Context) error {
+	r := k.cfg.Retention
+	if r.Keep == 0 || k.Store == nil {
 		return nil
 	}
 	for wait := r.Every / 6; ; wait = r.Every {
@@ -103,21 +88,22 @@ func (c *Coordinator) retain(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		got, err := c.Collect(ctx, CollectRequest{Keep: r.Keep})
-		switch refused, isRefused := errors.AsType[*RefusedError](err); {
+		got, err := k.Collect(ctx, CollectRequest{Keep: r.Keep})
+		switch refused, isRefused := errors.AsType[*refusal.Error](err); {
 		case err == nil:
-			c.log.Info("removed unused objects from the trace store", "removed", got.Removed, "freed_bytes", int64(got.Freed), "found", got.Found, "objects", got.Objects)
+			k.Log.Info("removed unused objects from the trace store", "removed", got.Removed,
+				"freed_bytes", int64(got.Freed), "found", got.Found, "objects", got.Objects)
 		case isRefused:
-			c.log.Warn("skipped garbage collection of the trace store", "why", refused.Why)
+			k.Log.Warn("skipped garbage collection of the trace store", "why", refused.Why)
 		case ctx.Err() == nil:
-			c.log.Warn("garbage collection of the trace store failed, will retry", "error", err)
+			k.Log.Warn("garbage collection of the trace store failed, will retry", "error", err)
 		}
 	}
 }
 
 // Collect looks for objects that the registry does not refer to, and removes
 // those that are old enough. Only a leader can: with registry.ErrNotLeader
-// nothing was looked at. A RefusedError says what stands against it.
+// nothing was looked at. A refusal.Error says what stands against it.
 //
 // What makes it safe beside agents at work is the order. A result refers to
 // objects that were put, or put again, right before it was reported
@@ -125,70 +111,72 @@ func (c *Coordinator) retain(ctx context.Context) error {
 // moment without any is in the view, which comes after the listing. So an object that is
 // older than that moment by more than the refresh, and is not in the view, will
 // not be referred to by what is on its way.
-func (c *Coordinator) Collect(ctx context.Context, r CollectRequest) (Collection, error) {
-	got, err := c.collect(ctx, r)
+func (k *Keeper) Collect(ctx context.Context, r CollectRequest) (apitypes.Collection, error) {
+	got, err := k.collect(ctx, r)
 	result := collectDone
 	switch {
-	case errors.As(err, new(*RefusedError)):
+	case errors.As(err, new(*refusal.Error)):
 		result = collectRefused
 	case err != nil:
 		result = collectFailed
 	case r.DryRun:
 		result = collectDry
 	}
-	c.metrics.collections.WithLabelValues(result).Inc()
+	k.metrics.collections.WithLabelValues(result).Inc()
 	return got, err
 }
 
-func (c *Coordinator) collect(ctx context.Context, r CollectRequest) (Collection, error) {
-	leading, _ := c.registry.Leadership()
-	last := c.dispatch.ReportsTaken()
+func (k *Keeper) collect(ctx context.Context, r CollectRequest) (apitypes.Collection, error) {
+	leading, _ := k.Registry.Leadership()
+	last := k.ReportsTaken()
 	switch {
-	case c.retention.garbage == nil:
-		return Collection{}, &RefusedError{Why: "this coordinator cannot list its trace store"}
+	case k.Store == nil:
+		return apitypes.Collection{}, &refusal.Error{Why: "this coordinator cannot list its trace store"}
 	case r.Keep < LeastKeep:
-		return Collection{}, &RefusedError{Why: fmt.Sprintf("objects must be kept for %s at least", LeastKeep)}
+		why := fmt.Sprintf("objects must be kept for %s at least", LeastKeep)
+		return apitypes.Collection{}, &refusal.Error{Why: why}
 	case !leading:
-		return Collection{}, &registry.NotLeaderError{}
+		return apitypes.Collection{}, &registry.NotLeaderError{}
 	case last.IsZero():
-		return Collection{}, &RefusedError{Why: "results are still queued and may refer to objects that look unused; try again later"}
+		const why = "results are still queued and may refer to objects that look unused; try again later"
+		return apitypes.Collection{}, &refusal.Error{Why: why}
 	}
-	now := c.now()
-	got := Collection{DryRun: r.DryRun, Before: now.Add(-r.Keep), Garbage: []trace.StoredObject{}}
+	now := k.Now()
+	got := apitypes.Collection{DryRun: r.DryRun, Before: now.Add(-r.Keep), Garbage: []trace.StoredObject{}}
 	if limit := last.Add(-2 * trace.RefreshAfter); limit.Before(got.Before) {
 		got.Before = limit
 	}
 	var all []trace.StoredObject
-	for o, err := range c.retention.garbage.Objects(ctx) {
+	for o, err := range k.Store.Objects(ctx) {
 		if err != nil {
-			return Collection{}, fmt.Errorf("look for unused objects: %w", err)
+			return apitypes.Collection{}, fmt.Errorf("look for unused objects: %w", err)
 		}
 		all = append(all, o)
 	}
-	if err := c.claimStore(ctx, r); err != nil { // after the listing, so that a fleet with objects in it has its mark
-		return Collection{}, err
+	if err := k.claimStore(ctx, r); err != nil { // after the listing, so that a fleet with objects in it has its mark
+		return apitypes.Collection{}, err
 	}
-	view := c.registry.View() // after the listing
+	view := k.Registry.View() // after the listing
 	sortObjects(&got, all, view)
 	if r.DryRun {
 		return got, nil
 	}
-	if why := c.brake(got, view, r, now); why != "" {
-		return got, &RefusedError{Why: why}
+	if why := k.brake(got, view, r, now); why != "" {
+		return got, &refusal.Error{Why: why}
 	}
-	return got, c.sweepOut(ctx, &got)
+	return got, k.sweepOut(ctx, &got)
 }
 
 // sortObjects says of each object whether it stays.
-func sortObjects(got *Collection, all []trace.StoredObject, v registry.View) {
+func sortObjects(got *apitypes.Collection, all []trace.StoredObject, v registry.View) {
 	got.Index = v.AppliedIndex
-	refers := referred(v)
+	refers := Referred(v)
 	for _, o := range all {
 		got.Objects, got.Size = got.Objects+1, got.Size+o.Size
 		switch {
 		case o.Digest != "" && refers[o.Digest]:
 			got.Referred++
-		case o.Modified.IsZero(), !o.Modified.Before(got.Before): // of an upload, some stores do not tell when it began
+		case o.Modified.IsZero(), !o.Modified.Before(got.Before): // some stores do not tell when an upload began
 			got.Young++
 		default:
 			if got.Found++; len(got.Garbage) < MostGarbage {
@@ -200,26 +188,30 @@ func sortObjects(got *Collection, all []trace.StoredObject, v registry.View) {
 
 // brake says why nothing is removed although there is garbage: this registry may
 // not be the one that the store belongs to.
-func (c *Coordinator) brake(got Collection, v registry.View, r CollectRequest, now time.Time) string {
+func (k *Keeper) brake(got apitypes.Collection, v registry.View, r CollectRequest, now time.Time) string {
 	const few = 32
-	switch age, restored := c.retention.restoredFor(v, now); {
+	switch age, restored := k.restores.restoredFor(v, now); {
 	case r.Force || got.Found == 0:
 		return ""
 	case v.Empty() && v.Removed == 0:
-		return "the fleet's database is empty, so every object in the trace store looks unused; restore its backup first"
+		return "the fleet's database is empty, so every object in the trace store looks unused; " +
+			"restore its backup first"
 	case restored && age < r.Keep:
-		return fmt.Sprintf("the fleet's database was restored from a backup, so objects that it does not list are kept for another %s", (r.Keep - age).Round(time.Minute))
+		const form = "the fleet's database was restored from a backup, " +
+			"so objects that it does not list are kept for another %s"
+		return fmt.Sprintf(form, (r.Keep - age).Round(time.Minute))
 	case got.Found > few && got.Found > got.Referred:
-		return fmt.Sprintf("%d of %d objects would be deleted, more than this fleet uses (%d): does another fleet share the trace store? check with --dry-run, and use --force if not",
-			got.Found, got.Objects, got.Referred)
+		const form = "%d of %d objects would be deleted, more than this fleet uses (%d): " +
+			"does another fleet share the trace store? check with --dry-run, and use --force if not"
+		return fmt.Sprintf(form, got.Found, got.Objects, got.Referred)
 	}
 	return ""
 }
 
 // sweepOut removes the garbage that got lists.
-func (c *Coordinator) sweepOut(ctx context.Context, got *Collection) error {
+func (k *Keeper) sweepOut(ctx context.Context, got *apitypes.Collection) error {
 	for _, o := range got.Garbage {
-		err := c.retention.garbage.Remove(ctx, o)
+		err := k.Store.Remove(ctx, o)
 		switch {
 		case errors.Is(err, trace.ErrChanged):
 			got.Changed++
@@ -228,17 +220,17 @@ func (c *Coordinator) sweepOut(ctx context.Context, got *Collection) error {
 			return fmt.Errorf("remove garbage: %w", err)
 		}
 		got.Removed, got.Freed = got.Removed+1, got.Freed+o.Size
-		c.metrics.removedObjects.WithLabelValues(string(o.Kind)).Inc()
-		c.metrics.removedBytes.Add(float64(o.Size))
-		c.log.Debug("garbage removed", "kind", o.Kind, "key", o.Key, "modified", o.Modified)
+		k.metrics.removedObjects.WithLabelValues(string(o.Kind)).Inc()
+		k.metrics.removedBytes.Add(float64(o.Size))
+		k.Log.Debug("garbage removed", "kind", o.Kind, "key", o.Key, "modified", o.Modified)
 	}
 	return nil
 }
 
-// referred are the digests of all objects that the registry names: traces of
+// Referred returns the digests of all objects that the registry names: traces of
 // every run, settled or not, and whatever predictions, lessons and programs were
 // made from. Evidence has no name there and lives by its age alone.
-func referred(v registry.View) map[proto.Digest]bool {
+func Referred(v registry.View) map[proto.Digest]bool {
 	out := make(map[proto.Digest]bool)
 	for _, rec := range v.Records.All() {
 		for _, measurement := range append(slices.Clip(rec.Earlier), rec) {

@@ -1,4 +1,4 @@
-package coordinator
+package reviser
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 
 // findExceeded returns the groups whose fit is too low or lacks noise, among those of the jobs that have had a run
 // since the last look.
-func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bool {
+func (t *Term) findExceeded(view registry.View) map[registry.GroupKey]bool {
 	if len(view.Coefficients) == 0 {
 		return nil
 	}
