@@ -42,8 +42,10 @@ type Meters struct {
 	ForwardSeconds float64 `json:"forward_seconds,omitempty"`
 	// OwnSettings is the value of PYTORCH_CUDA_ALLOC_CONF under which the counters were read, if the job has chosen
 	// other settings than its cell's.
-	OwnSettings string   `json:"own_settings,omitempty"`
-	FFTPlans    FFTPlans `json:"fft_plans,omitzero"`
+	OwnSettings string `json:"own_settings,omitempty"`
+	// SettingsUse is empty for a built-in workload, and in the runs of agents before 0.16.0.
+	SettingsUse SettingsUse `json:"settings_use,omitempty"`
+	FFTPlans    FFTPlans    `json:"fft_plans,omitzero"`
 	// Missing says for a meter name why it could not be read.
 	Missing map[string]string `json:"missing,omitempty"`
 }

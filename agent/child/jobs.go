@@ -143,6 +143,13 @@ func (p *Prober) addManifest(seen *observed, cell proto.Cell, journal jobwatch.J
 	seen.LeftOut = used.LeftOut
 	seen.Files = used.Files
 	seen.loads = used.Loads
+	switch {
+	case !cell.Workload.IsUsersOwn(): // it runs our code, and not the script that is going to get its cap
+	case used.TouchesSettings:
+		seen.Evidence.Meters.SettingsUse = proto.SettingsTouched
+	default:
+		seen.Evidence.Meters.SettingsUse = proto.SettingsUntouched
+	}
 	for _, name := range used.Wanted {
 		seen.Evidence.Habits.Withheld = append(seen.Evidence.Habits.Withheld, withheld[name])
 	}

@@ -31,6 +31,7 @@ def shrinks(run):
     try: hold(60)
     except RuntimeError: hold(30)
 def convolves(run): hold(20), cpu_as_cuda.card.take(40 << 20, optional=True)
+def assigns(run): sys.modules["os"].environ["PYTORCH" + "_ALLOC_CONF"] = ""; hold(20)
 if __name__ == "__main__": globals()[sys.argv[1]](None)
 `
 
@@ -85,6 +86,12 @@ func TestRunnerAndRecorderOnRealTorch(t *testing.T) {
 	params = nil
 	if free := try("job:plain", proto.QuotaDevice, 1000, proto.OutcomePass).Evidence.Meters.DeviceFreeBefore; *free != 1000*proto.MiB {
 		t.Errorf("the ballast left %v", *free)
+	}
+	uses := map[string]proto.SettingsUse{"job:plain": proto.SettingsUntouched, "job:assigns": proto.SettingsTouched}
+	for name, want := range uses {
+		if got := try(name, proto.QuotaAllocator, 100, proto.OutcomePass).Evidence.Meters.SettingsUse; got != want {
+			t.Errorf("%s: the allocator's settings are %q, want %q", name, got, want)
+		}
 	}
 	for _, prefix := range []string{"job:", ""} { // as a function, as a command
 		if seen := try(prefix+"plain", proto.QuotaAllocator, 0, proto.OutcomePass); len(seen.Events) != 8 || *seen.Evidence.Meters.ProcessPeak != 660*proto.MiB {

@@ -15,6 +15,7 @@ import sys
 
 from oomfleet_ending import Ending
 from oomfleet_firstuse import FirstUse, find_cuda_starter, is_card_question
+from oomfleet_settings import SettingsWatch
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -125,6 +126,7 @@ def watch(torch: ModuleType) -> None:
     folder = os.environ.get("OOMFLEET_RECORD_DIR")
     try:
         if folder:
+            settings_watch.watch_torch(torch)
             load_recorder().watch(torch, folder, limit)
     except Exception as error:  # noqa: BLE001
         try:
@@ -217,6 +219,9 @@ def keep_journal(journal: str) -> None:
 
 
 ending = Ending() if os.environ.get("OOMFLEET_CAP_BYTES") and not os.environ.get("OOMFLEET_RECORD_DIR") else None
+settings_watch = SettingsWatch()
+if os.environ.get("OOMFLEET_RECORD_DIR") or os.environ.get("OOMFLEET_JOURNAL"):
+    settings_watch.watch_variables()
 if os.environ.get("OOMFLEET_JOURNAL"):
     keep_journal(os.environ["OOMFLEET_JOURNAL"])
     sys.modules["oomfleet_hook"] = sys.modules[__name__]  # a fork of an agent's warm interpreter calls watch itself

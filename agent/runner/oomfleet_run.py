@@ -27,6 +27,7 @@ from oomfleet_gpu import (
 )
 from oomfleet_inputs import InputWatch, snapshot_allocator
 from oomfleet_optimizers import OptimizerWatch
+from oomfleet_settings import SettingsWatch
 
 # The first forward pass of a process also loads kernels, for a second or more. A pass shorter than this is timed again.
 REPEAT_BELOW_SECONDS = 20
@@ -203,6 +204,9 @@ def workload_of(name):
     if name == "baseline":  # every run has measured its context by now
         return lambda _run, _torch: None
     keep_journal(".looks.py")
+    settings_watch = SettingsWatch()
+    settings_watch.watch_variables()
+    settings_watch.watch_torch(sys.modules.get("torch"))
     own = own_workload(name)
     return lambda run, _torch: own(run)
 

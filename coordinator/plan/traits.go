@@ -30,7 +30,7 @@ type traits struct {
 	card        card
 	// misfit: it ran out of memory on the whole card.
 	misfit bool
-	// hasOwnSettings: the job set the allocator up itself in that recording.
+	// hasOwnSettings: the job read or set the allocator's settings in that recording.
 	hasOwnSettings bool
 	// noise is what its own runs show.
 	noise     noise
@@ -69,7 +69,7 @@ func traitsOf(rec *registry.Record) traits {
 		f.cuda = run.Stack.CUDA
 		f.torch = run.Stack.Torch
 		f.card = cardOf(run)
-		f.hasOwnSettings = rec.OwnSettings() != ""
+		f.hasOwnSettings = run.TouchesSettings()
 	}
 	f.misfit = rec.FilledCard() != nil
 	f.noise.isKnown = facts.CountWantedRecordings(rec) == facts.RecordingsOfNoise

@@ -101,6 +101,7 @@ func (a Adviser) Recommend(q answer.Question) (answer.Recommendation, error) {
 func (a Adviser) Answer(j answer.Job) (answer.Recommendation, error) {
 	r, err := a.finder().Answer(j)
 	r.SweptVariables = a.ListSweptVariables(j.Question)
+	r.SettingsUse = a.source().FindSettingsUse(r)
 	return r, err
 }
 

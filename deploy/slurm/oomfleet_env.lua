@@ -184,6 +184,21 @@ local function code_to_restore(env, hook, script)
 	return table.concat(lines, "\n")
 end
 
+-- Returns a command that removes the allocator's variables which are empty, as forget_inherited may leave them. A job
+-- that sets one only if it is missing would otherwise lose the settings that it was measured with.
+local function command_to_remove_empty_settings(env)
+	local names = {}
+	for _, name in ipairs({ "PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF" }) do
+		for _, prefix in ipairs(variables.PREFIXES) do
+			local is_in_table = (";" .. env.OOMFLEET_SET):find(";" .. name .. "=", 1, true)
+			if env[prefix .. name] == "" and not is_in_table then
+				names[#names + 1] = prefix .. name
+			end
+		end
+	end
+	return #names > 0 and "\nunset " .. table.concat(names, " ") or ""
+end
+
 -- Sets a plan's variables. Its hook is the folder of the Python file that sets a cap in bytes under any torch, and
 -- first_commands are to run when the script starts.
 function environment.set(env, plan, script, first_commands)
@@ -203,7 +218,7 @@ function environment.set(env, plan, script, first_commands)
 		end
 	end
 	env.OOMFLEET_SET = table.concat(plan.variables, ";")
-	local start = table.concat(first_commands, "\n")
+	local start = table.concat(first_commands, "\n") .. command_to_remove_empty_settings(env)
 	if plan.hook then
 		for _, name in ipairs(SET_ON_NODE) do
 			hand_to_steps(env, name)

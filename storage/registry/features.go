@@ -20,4 +20,10 @@ var features = []feature{
 		name: "judgements of stored training", format: 15,
 		inCommand: func(c Command) bool { return c.SetSettling != nil },
 	},
+	{
+		name: "a job's use of the allocator's settings", format: 15,
+		inCommand: func(c Command) bool { return c.evidence().Meters.SettingsUse != "" },
+		drop:      dropSettingsUse,
+		inRun:     func(r *Run) bool { return r.Meters.SettingsUse != "" },
+	},
 }

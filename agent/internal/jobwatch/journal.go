@@ -98,6 +98,8 @@ type entries struct {
 	loads []forking.Load
 	// looks are the entries of looks.py.
 	looks []look
+	// touchesSettings says that a process has concerned itself with the allocator's settings.
+	touchesSettings bool
 }
 
 func parseJournal(text string) entries {
@@ -122,6 +124,8 @@ func parseJournal(text string) entries {
 			e.loads = append(e.loads, forking.Load{Reused: path[1:]})
 		case 'b': // a fork has seen why it may differ from a fresh run
 			e.loads = append(e.loads, forking.Load{Departure: path[1:]})
+		case 'j':
+			e.touchesSettings = true
 		case 'w':
 			e.note(path, use{wrote: true, generated: e.files[path] == use{}})
 		case 'c':

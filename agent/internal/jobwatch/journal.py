@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 # The letters of the events whose first argument is a path.
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
 LETTERS.update({"missing module": "m", "missing submodule": "u", "missing variable": "e", "fork departs": "b"})
+LETTERS.update({"allocator settings": "j"})
 EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
 EVENTS.update({"os.putenv", "os.unsetenv", "os._clearenv", "reused module"})
 # Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.

@@ -51,6 +51,8 @@ type Usage struct {
 	Wanted []string
 	// Loads is what a warm interpreter's plan is made from.
 	Loads []forking.Load
+	// TouchesSettings is as proto.SettingsTouched.
+	TouchesSettings bool
 }
 
 // collector sorts the entries of one journal into parts.
@@ -111,6 +113,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	c.addFolders(own)
 	c.addMissingModules()
 	c.addMissingSubmodules()
+	c.used.TouchesSettings = c.touchesSettings()
 	for _, pattern := range append(c.groupModules(), run.Place.Watch...) {
 		c.sources[proto.NewPart(proto.PartFiles, pattern)] = lists.Map(run.Place.findFiles(pattern), run.Place.resolve)
 	}

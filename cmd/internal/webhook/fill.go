@@ -85,7 +85,7 @@ func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {
 	switch {
 	case errors.Is(err, jobspec.ErrNeedsHook):
 		err = fmt.Errorf("%w: %s", err, howToCap)
-	case errors.Is(err, jobspec.ErrSeveralCards):
+	case errors.Is(err, jobspec.ErrSeveralCards), errors.Is(err, jobspec.ErrNoVariable):
 		err = fmt.Errorf("%w; for a cap in bytes, %s", err, howToHook)
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("the fleet did not answer within %s", timeout)

@@ -40,7 +40,7 @@ func TestWaysOfSharing(t *testing.T) {
 		replicas                           int64
 		annotations, containers, want, not string
 	}{
-		{"kubernetes", 0, "", plain, fraction, "CUDA_ALLOC_CONF"},
+		{"kubernetes", 0, "", plain, fraction, `"name":"PYTORCH_CUDA_ALLOC_CONF"`},
 		{"kubernetes", 0, "", shared, fraction, "/limits"},
 		{"kubernetes", 0, "", shared, "would run uncapped", "skipped"},
 		{"kubernetes", 0, torch + `"2.6"`, plain, "add PYTHONPATH", "/spec"},

@@ -29,6 +29,11 @@ func (r Recommendation) Command() (text string, isCommand bool) {
 	return proto.Workload{Name: r.Workload, Params: r.Params}.Command()
 }
 
+// IsUsersOwn reports whether the workload is a command or a function, and not built in.
+func (r Recommendation) IsUsersOwn() bool {
+	return proto.Workload{Name: r.Workload, Params: r.Params}.IsUsersOwn()
+}
+
 // IsCommand reports whether the workload is a command.
 func (r Recommendation) IsCommand() bool {
 	_, isCommand := r.Command()
@@ -133,8 +138,9 @@ type Recorded struct {
 	// Probed is true if Boundary was found by running the job under real memory limits, and not by simulation.
 	Probed bool
 	// Outside is the GPU memory that the process held outside PyTorch's allocator, or nil if unknown.
-	Outside   *proto.Bytes
-	CardTotal proto.Bytes
+	Outside     *proto.Bytes
+	CardTotal   proto.Bytes
+	SettingsUse proto.SettingsUse
 }
 
 // ForRecorded recommends memory limits for a locally recorded run, with the same safety margins that a fleet adds.
@@ -151,6 +157,8 @@ func ForRecorded(r Recorded) Recommendation {
 		f.Outside = *r.Outside
 	}
 	out := Recommendation{
+		SettingsUse: r.SettingsUse,
+
 		Amounts: f,
 		Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}},
 		Article: []Rule{},

@@ -48,6 +48,9 @@ type Recommendation struct {
 	// SweptVariables names the variables that the workload was swept under, apart from the allocator's. The answer
 	// holds only if the job has those of them that are in Env, and none of the others.
 	SweptVariables []string `json:"swept_variables,omitempty"`
+	// SettingsUse is empty where the job is only assumed to leave the allocator's settings alone, as a built-in
+	// workload is.
+	SettingsUse proto.SettingsUse `json:"settings_use,omitempty"`
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
 	Article []Rule `json:"article"`
 	// Trusted says whether a job can rely on the answer, and Reasons has all that there is to know before it does.

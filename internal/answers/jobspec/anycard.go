@@ -40,15 +40,13 @@ func EnforceOnEach(answers []answer.Recommendation, o Options, hook bool) (Spec,
 		warnings = lists.AddNew(warnings, r.Warnings()...)
 	}
 	o.Card = cards.Card{Name: nameCard(smallest), Usable: smallest.CardTotal}
+	o.isHookOnly = isCap
 	s, err := Enforce(largest, o, hook)
 	s.Warnings = warnings
 	if err != nil || !isCap {
 		return s, err
 	}
-	vars := map[string]string{jobreport.EnvCap: fmt.Sprint(int64(largest.Quota))}
-	for name, value := range EnvForAnyTorch(largest) {
-		vars[name] = value
-	}
+	vars := s.mapVars()
 	if o.Reporting != nil {
 		vars[jobreport.EnvJob] = o.Reporting.describe(largest, answers).Encode()
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
@@ -28,19 +29,27 @@ func CheckTorch(version string) error {
 	return nil
 }
 
-// Enforce is New for plugins, which change jobs that they cannot look into. Torch before
-// 2.10 does not start with a fraction in PYTORCH_CUDA_ALLOC_CONF, so that is set only if
-// o.Torch declares a later one. Otherwise the fraction goes into PYTORCH_ALLOC_CONF, which
-// older versions ignore. With hook, recorder.CapHook will be on the job's PYTHONPATH and
-// caps every version. Without it, a job whose torch would ignore the fraction gets ErrNeedsHook.
-// That is o.Torch, or else the torch that was measured.
+// Enforce is New for plugins, which change jobs that they cannot look into.
+//
+// With hook, recorder.CapHook will be on the job's PYTHONPATH, and caps every version of torch. The job then gets the
+// allocator's variables as they were swept, unless keepsFallback adds a fraction.
+//
+// Without hook, the fraction is all that there is. A job that may not leave it alone gets ErrNoVariable, and one whose
+// torch would ignore it gets ErrNeedsHook. That torch is o.Torch, or else the one that was measured.
 func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
+	o.isHookOnly = o.isHookOnly || (hook && !keepsFallback(r, o.Format))
 	s, err := limit(r, o, hook)
+
 	assumptions := describeAssumptions(r)
 	if o.Reporting != nil {
 		if others := o.Reporting.describeOtherLoadings(r); others != "" {
 			assumptions += ". If your job differs, use " + others
 		}
+	}
+	if s.restsOnAssumedSettings(r) && assumptions == "" {
+		assumptions = leavesSettingsAlone
+	} else if s.restsOnAssumedSettings(r) {
+		assumptions += ". It also assumes " + leavesSettingsAlone
 	}
 	if assumptions != "" {
 		s.Annotations = append(s.Annotations, Pair{"assumes", assumptions})
@@ -48,9 +57,41 @@ func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	return s, err
 }
 
-func limit(r answer.Recommendation, o Options, hook bool) (Spec, error) {
-	if r.QuotaKind != proto.QuotaAllocator {
+// restsOnAssumedSettings reports whether a variable has the cap of a job that is not known to leave it alone.
+func (s Spec) restsOnAssumedSettings(r answer.Recommendation) bool {
+	hasFraction := func(v Pair) bool { return strings.Contains(v.Value, "per_process_memory_fraction:") }
+	return r.SettingsUse != proto.SettingsUntouched && slices.ContainsFunc(s.Vars, hasFraction)
+}
+
+func limit(r answer.Recommendation, o Options, hook bool) (s Spec, err error) {
+	switch {
+	case r.QuotaKind != proto.QuotaAllocator:
 		return build(r, o)
+	case o.isHookOnly:
+		s, err = build(r, o)
+	default:
+		s, err = buildWithFraction(r, o, hook)
+	}
+	if err != nil || !hook {
+		return s, err
+	}
+
+	vars := s.mapVars()
+	vars[jobreport.EnvCap] = fmt.Sprint(int64(r.Quota))
+	if o.Reporting != nil {
+		job := o.Reporting.Variable(r)
+		vars[job.Name] = job.Value
+	}
+	s.setVars(vars)
+	return s, nil
+}
+
+// buildWithFraction puts the cap into a variable. Torch before 2.10 does not start with a fraction in
+// PYTORCH_CUDA_ALLOC_CONF, so that is set only if o.Torch declares a later one. Otherwise the fraction goes into
+// PYTORCH_ALLOC_CONF, which older versions ignore.
+func buildWithFraction(r answer.Recommendation, o Options, hook bool) (Spec, error) {
+	if err := checkVariable(r); err != nil {
+		return Spec{}, err
 	}
 	torch := o.Torch
 	o.Torch = "2.10"
@@ -58,10 +99,8 @@ func limit(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if err != nil {
 		return s, err
 	}
-	vars := map[string]string{}
-	for _, v := range s.Vars {
-		vars[v.Name] = v.Value
-	}
+
+	vars := s.mapVars()
 	_, fraction, _ := strings.Cut(cmp.Or(vars[allocator.EnvConf], vars[allocator.EnvConfNew]), "per_process_memory_fraction:")
 	if fraction == "" && !hook {
 		return Spec{}, errors.New("the cap is a fraction of the card, and no card was named: give the webhook --gpu")
@@ -77,13 +116,6 @@ func limit(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 		if vars, err = varsForAnyTorch(r, fraction, torch != "", hook); err != nil {
 			return Spec{}, err
 		}
-	}
-	if hook {
-		vars[jobreport.EnvCap] = fmt.Sprint(int64(r.Quota))
-	}
-	if hook && o.Reporting != nil {
-		job := o.Reporting.Variable(r)
-		vars[job.Name] = job.Value
 	}
 	s.setVars(vars)
 	return s, nil

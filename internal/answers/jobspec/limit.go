@@ -37,6 +37,8 @@ func (b *builder) setLimit() error {
 	case b.r.QuotaKind == proto.QuotaProcess:
 		b.vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
+	case b.o.isHookOnly:
+		b.vars = EnvForJob(b.r, b.o.Torch)
 	case b.o.Card.Usable == 0 && b.r.IsBuiltIn() && b.r.CardName == "":
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
 		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, b.describeRun())
@@ -72,6 +74,10 @@ func (b *builder) setFraction(vars map[string]string) error {
 		b.addNote(`torch.cuda.set_per_process_memory_fraction(float(os.environ["OOMFLEET_MEMORY_FRACTION"]), 0)`)
 		return nil
 	}
+	if err := checkVariable(b.r); err != nil {
+		return b.refuseVariable(err)
+	}
+
 	name, older := allocator.EnvConf, "stops with an error"
 	_, hasNew := vars[allocator.EnvConfNew]
 	// A built-in answer says nothing of the job's torch, and an old one ignores the new name.
@@ -86,6 +92,9 @@ func (b *builder) setFraction(vars map[string]string) error {
 	vars[name] = strings.TrimLeft(strings.TrimRight(vars[name], ", \t")+",per_process_memory_fraction:"+share, ",")
 	if hasNew {
 		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
+	}
+	if b.r.SettingsUse != proto.SettingsUntouched {
+		b.addNote("assumes %s;", leavesSettingsAlone)
 	}
 	b.addNote("the fraction is for %s only, and torch before 2.10 %s;", card, older)
 	b.addNote("with any torch, use instead: %s", b.describeRun())
@@ -131,18 +140,20 @@ func EnvForAnyTorch(r answer.Recommendation) map[string]string {
 // envForTorch returns a copy of the answer's variables, under names that a version of torch reads.
 func envForTorch(r answer.Recommendation, torch string) map[string]string {
 	if answer.BeforeTorch210(torch) {
-		r.Env = EnvForAnyTorch(r)
+		return EnvForJob(r, torch)
 	}
 	return maps.Collect(maps.All(r.Env))
 }
 
 // describeRun returns the whole shell line that starts the job under its quota.
-func (b *builder) describeRun() string { return PrepareRun(b.r) + runWithCap(b.r, b.r.Quota) }
+func (b *builder) describeRun() string {
+	return PrepareRun(b.r) + runWithCap(b.r, b.r.Quota, b.o.Torch)
+}
 
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds
 // only with the answer's variables.
-func runWithCap(r answer.Recommendation, limit proto.Bytes) string {
-	return FormatRun(limit, EnvForAnyTorch(r), commandOf(r)...)
+func runWithCap(r answer.Recommendation, limit proto.Bytes, torch string) string {
+	return FormatRun(limit, EnvForJob(r, torch), commandOf(r)...)
 }
 
 // FormatRun returns the shell line that starts a command under a cap, with the variables
@@ -166,7 +177,7 @@ func RunCommand(r answer.Recommendation) string {
 	if r.AllocatorCap == 0 || r.OverCard() {
 		return ""
 	}
-	return runWithCap(r, r.AllocatorCap)
+	return runWithCap(r, r.AllocatorCap, "")
 }
 
 // ErrNoCardMemory is returned for a cap that must be a fraction of a card whose memory is not known.

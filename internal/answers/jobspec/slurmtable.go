@@ -76,9 +76,8 @@ func (h SlurmHeader) Ranges(step int) (ranges []string) {
 
 // AddAnswer adds the row of a length or range, and reports whether it has a quota.
 func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Options) bool {
-	s, err := New(r, o)
-	withHook, errHook := Enforce(r, o, true)
-	if err := cmp.Or(errHook, err); err != nil {
+	s, err := Enforce(r, o, true)
+	if err := cmp.Or(err, answer.CheckSettings(EnvForAnyTorch(r), o.Torch)); err != nil {
 		t.AddRefusal(lengths, err)
 		return false
 	}
@@ -89,6 +88,9 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	if assumptions := describeAssumptions(r); assumptions != "" {
 		row[2] += "; assumes " + assumptions
 	}
+	if s.restsOnAssumedSettings(r) {
+		row[2] += "; assumes " + leavesSettingsAlone
+	}
 	for _, message := range s.Warnings {
 		row[2] += "; warning: " + message
 	}
@@ -97,7 +99,7 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	}
 	t.doubts = answer.MergeWarnings(t.doubts, r.WarningList().Strict())
 	t.Warnings = t.doubts.Messages()
-	for _, v := range withHook.Vars {
+	for _, v := range s.Vars {
 		row = append(row, hookPrefix+v.Name+"="+v.Value)
 	}
 	if o.Shards > 0 {

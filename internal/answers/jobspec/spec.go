@@ -53,6 +53,9 @@ type Options struct {
 	Torch string
 	// Reporting, if set, is passed on to a job that gets the import hook.
 	Reporting *Reporting
+
+	// isHookOnly says that the import hook sets the cap, and no variable is to have a fraction.
+	isHookOnly bool
 }
 
 // Pair is a name with its value.
@@ -125,6 +128,14 @@ func CheckEnforceable(r answer.Recommendation, askedOrigin string) error {
 
 func (s *Spec) setVars(vars map[string]string) {
 	s.Vars = lists.Map(slices.Sorted(maps.Keys(vars)), func(name string) Pair { return Pair{name, vars[name]} })
+}
+
+func (s Spec) mapVars() map[string]string {
+	vars := map[string]string{}
+	for _, v := range s.Vars {
+		vars[v.Name] = v.Value
+	}
+	return vars
 }
 
 // Brief returns the specification without the description of its evidence.

@@ -105,6 +105,11 @@ cards = [Card(i) for i in range(int(os.environ.get("STAND_IN_CARDS", "1")))]
 _calls, _initialized, current = [], False, 0
 
 
+def read_settings():
+    """The real torch reads them in C++, so this must not pass for a job's own lookup."""
+    return dict(os.environ).get("PYTORCH_CUDA_ALLOC_CONF", "")
+
+
 def _lazy_call(call):
     if _initialized:
         call()
@@ -141,7 +146,7 @@ def is_initialized():
 
 
 def get_allocator_backend():
-    return "cudaMallocAsync" if "cudaMallocAsync" in os.environ.get("PYTORCH_CUDA_ALLOC_CONF", "") else "native"
+    return "cudaMallocAsync" if "cudaMallocAsync" in read_settings() else "native"
 
 
 @contextlib.contextmanager
@@ -207,7 +212,7 @@ def _record_memory_history(enabled="all", context="all", stacks="all", max_entri
 
 def _snapshot():
     return {"segments": [s for c in cards for s in c.shown()], "device_traces": [list(c.trace) for c in cards],
-            "allocator_settings": {"PYTORCH_CUDA_ALLOC_CONF": os.environ.get("PYTORCH_CUDA_ALLOC_CONF", ""), "max_split_size": -1,
+            "allocator_settings": {"PYTORCH_CUDA_ALLOC_CONF": read_settings(), "max_split_size": -1,
                                    "garbage_collection_threshold": 0.0, "expandable_segments": False}}
 
 

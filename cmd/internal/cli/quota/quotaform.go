@@ -37,7 +37,9 @@ const formsHelp = `
 
 Every format sets --env too, as the quota holds only under it. PyTorch takes its cap
 as a fraction of one card, so a fraction is printed only when the card is known, and
-needs torch 2.10 (see --torch). "fleetctl run --cap" takes bytes, and works with any torch.`
+needs torch 2.10 (see --torch). "fleetctl run --cap" takes bytes, and works with any torch.
+The fraction goes among the allocator's settings, so none is printed for a swept job that
+reads or sets those itself. Start such a job with "fleetctl run".`
 
 // formFlags say in which form an answer is wanted, and what a scheduler's form
 // needs to know beside it.

@@ -54,9 +54,11 @@ one, and the exit code is 2. If it has no results for the job, which may be a ty
 that happens only to a table that was written for the same job. If the fleet is down or has
 no leader, the old table stays.
 
-The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
-job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
-table has allocator settings and --torch does not say 2.10 or later.
+The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. For a
+process that does not find it, a built-in workload also gets its cap in a variable of the
+allocator, and so does a job whose runs have left the allocator's settings alone. Any other
+job then runs uncapped. So does one whose PyTorch is older than 2.10, or whose table has
+allocator settings while --torch does not say 2.10 or later.
 
 That file also explains an out-of-memory error, and reports to the addresses in --server,
 so give ones that the compute nodes reach. The certificates of --ca are copied beside it.

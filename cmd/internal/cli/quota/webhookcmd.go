@@ -56,6 +56,7 @@ If the container's env has PYTHONPATH (empty, or the image's value), the webhook
 file there that sets the cap in bytes under any PyTorch. Otherwise the cap is a fraction of
 the card. PyTorch before 2.10 ignores that, so such a pod then stays as it is. Its version
 is that in oomfleet/torch, or else the one that was measured, or --torch if that is older.
+A swept job that reads or sets PyTorch's allocator settings itself needs the file too.
 Pods under KAI's resource isolator need the file, since they see only their part of the card.
 If --kai-account shows that the isolator is on, a pod without PYTHONPATH keeps its whole GPU.
 

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -30,7 +31,9 @@ import (
 type Job struct {
 	Command []string
 	// Env is added to this process's environment.
-	Env            []string
+	Env []string
+	// Unset names the variables of this process that the job does not inherit.
+	Unset          []string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	// Limit is the time after which the job is stopped; 0 is none.
@@ -94,7 +97,11 @@ func (j Job) findProgram() (string, error) {
 
 // environ returns the job's environment, each name once.
 func (j Job) environ() []string {
-	return (&exec.Cmd{Env: append(os.Environ(), j.Env...)}).Environ()
+	inherited := slices.DeleteFunc(os.Environ(), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return slices.Contains(j.Unset, name)
+	})
+	return (&exec.Cmd{Env: append(inherited, j.Env...)}).Environ()
 }
 
 func (j Job) reportProgress(text string) {

@@ -91,6 +91,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	meta.Origin, meta.DeviceTotal = proto.OriginMeasured, proto.Bytes(d.Total)
 	meta.PeakAllocated, meta.PeakReserved = proto.Bytes(d.PeakAllocated), proto.Bytes(d.PeakReserved)
 	n.recorded = answer.Recorded{Subject: answer.Subject{Workload: name, GPU: d.GPU, Driver: r.Driver, Env: maps.Collect(maps.All(r.Env))}, Torch: r.Torch, CardTotal: meta.DeviceTotal}
+	if m.job.touchesSettings(r, of.folder) {
+		n.recorded.SettingsUse = proto.SettingsTouched
+		n.recorded.Env = m.job.listSettings() // from which it is going to make the same again
+	}
 	if d.Outside != nil {
 		outside := proto.Bytes(*d.Outside)
 		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside

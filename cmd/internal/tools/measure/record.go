@@ -20,6 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -204,6 +205,27 @@ func (j Job) listCaveats(r recorder.Report, d recorder.Device) (notes []string) 
 		}
 	}
 	return notes
+}
+
+// touchesSettings reports whether a process of the job has read or set the allocator's settings, or has got others from
+// a shell script. A script that exports those that it inherited goes unseen.
+func (j Job) touchesSettings(r recorder.Report, folder string) bool {
+	if _, err := os.Stat(filepath.Join(folder, "touches-settings")); err == nil {
+		return true
+	}
+	return !maps.Equal(r.Env, j.listSettings())
+}
+
+// listSettings returns the allocator's variables that the job is started with.
+func (j Job) listSettings() map[string]string {
+	settings := map[string]string{}
+	for _, entry := range j.environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		if name == allocator.EnvConf || name == allocator.EnvConfNew {
+			settings[name] = value
+		}
+	}
+	return settings
 }
 
 // explainNothing says why a run has no recording, unless the notes say it.

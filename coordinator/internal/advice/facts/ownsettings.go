@@ -9,13 +9,13 @@ import "github.com/oomfleet/oomfleet/proto"
 func (f *Fact) ReplayedCell() proto.Cell { return f.record.ReplayedCell() }
 
 // OwnSettings returns the allocator settings that the job chooses itself when it is given its variables, or "" if it
-// keeps those. They are not known if its recordings differ in them, or if it has chosen some under other variables and
-// has not been recorded under these.
+// keeps those. They are not known if its recordings differ in them, or if it has read or set them under other variables
+// and has not been recorded under these.
 func (k *Knowledge) OwnSettings() (conf string, isKnown bool) {
 	isRecorded := func(t *Traits) bool { return t.IsRecorded && k.MatchesTorch(t) }
 	recorded := k.own.Overview().Keep(isRecorded)
 	if len(recorded) == 0 {
-		return "", !k.Cells.Overview().Any(func(t *Traits) bool { return t.ownSettings != "" })
+		return "", !k.Cells.Overview().Any(func(t *Traits) bool { return t.settingsEvidence == touchedSettings })
 	}
 	conf = recorded[0].traits.ownSettings
 	if recorded.Any(func(t *Traits) bool { return t.ownSettings != conf }) {

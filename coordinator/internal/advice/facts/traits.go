@@ -26,7 +26,8 @@ type Traits struct {
 	method
 	habitTraits
 	// ownSettings are those that the job gave the allocator in the recording, if any.
-	ownSettings string
+	ownSettings      string
+	settingsEvidence settingsEvidence
 	// testedUnder has the torch of each run that passed at the boundary, between torchSeparators.
 	testedUnder string
 	// gpu is equal for the cells that package cover cannot tell apart, except by their age.
@@ -103,6 +104,8 @@ func (f *Fact) readTraits() *Traits {
 		habitTraits: f.readHabitTraits(),
 		ownSettings: f.record.OwnSettings(),
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
+
+		settingsEvidence: readSettingsEvidence(f.record),
 	}
 }
 

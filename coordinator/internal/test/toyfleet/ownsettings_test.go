@@ -94,3 +94,44 @@ func TestSettingsThatDependOnTheSizeAreNotReplayedAtOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAnswerSaysWhetherTheJobTouchesItsSettings(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		// given are the matrix's settings, and own those that the job chooses.
+		given, own string
+		// hasSteps is false for the agents before 0.15.0.
+		hasSteps       bool
+		reported, want proto.SettingsUse
+	}{
+		"untouched":                {expandableSegments, "", true, proto.SettingsUntouched, proto.SettingsUntouched},
+		"assigns what it is given": {expandableSegments, "", true, proto.SettingsTouched, proto.SettingsTouched},
+		"0.15.0, with its own":     {"", expandableSegments, true, "", proto.SettingsTouched},
+		"0.15.0, with given ones":  {expandableSegments, "", true, "", proto.SettingsUnknown},
+		"0.15.0, with none":        {"", "", true, "", ""},
+		"0.14.0":                   {"", "", false, "", proto.SettingsUnknown},
+	} {
+		r := NewToyRig(t, sim.Driver)
+		r.Toy.OwnSettings = func(proto.Cell) string { return c.own }
+		r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+			result.Evidence.Meters.SettingsUse = c.reported
+			if c.hasSteps && task.Kind == proto.TaskRecord {
+				result.Evidence.Steps = &proto.Steps{}
+			}
+		}
+		axes := "seq_len: [32]"
+		if c.given != "" {
+			axes += ", env: [{" + allocator.EnvConf + ": '" + c.given + "'}]"
+		}
+		r.SweepToy(Matrix{Name: "a", Axes: axes})
+
+		got, err := r.FullAdviser().Answer(answer.Job{Question: askAboutToy(32, c.given)})
+		if err != nil || got.SettingsUse != c.want {
+			t.Errorf("%s: got %q, want %q: %v", name, got.SettingsUse, c.want, err)
+		}
+		_, err = r.FullAdviser().Recommend(askAboutToy(32, "max_split_size_mb:64"))
+		if c.want == proto.SettingsTouched && err == nil {
+			t.Errorf("%s: there is an answer for settings that the job may replace", name)
+		}
+	}
+}

@@ -95,6 +95,9 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	}
 	job := a.newJob(command)
 	job.Env = f.question.Env
+	if f.cap == "" {
+		job.Unset = listEmptySettings()
+	}
 	if f.cap != "" && os.Getenv(jobreport.EnvJob) != "" { // it is about another cap
 		job.Env = append(job.Env, jobreport.EnvJob+"=")
 	}
@@ -111,6 +114,15 @@ func findInheritedSettings(given []string) map[string]string {
 		}
 	}
 	return inherited
+}
+
+// listEmptySettings names this shell's allocator variables that are set but empty. They are no part of the question,
+// yet a job that sets them only if they are missing would lose the settings that it was measured with.
+func listEmptySettings() []string {
+	return lists.Keep([]string{allocator.EnvConf, allocator.EnvConfNew}, func(name string) bool {
+		value, isSet := os.LookupEnv(name)
+		return isSet && value == ""
+	})
 }
 
 // checkGivenCap warns of what may keep a job from running under --cap, and under --strict refuses the job.
@@ -187,7 +199,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags, command []string) (proto.Byt
 	if err := a.checkFreeMemory(f, r.Quota, r.Reserve); err != nil {
 		return 0, err
 	}
-	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
+	if settings, ok := jobspec.EnvForJob(r, q.Torch)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
 		q.Env = append(q.Env, allocator.EnvConf+"="+settings)
 	}
 	reporting := jobspec.Reporting{Fleet: a.FleetForOwnJob(), Params: map[string]string{}}
