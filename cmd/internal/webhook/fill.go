@@ -39,6 +39,12 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings, 
 	if answer.BeforeTorch210(q.Torch) { // which ignores that variable
 		q.Env = slices.DeleteFunc(q.Env, func(v string) bool { return strings.HasPrefix(v, allocator.EnvConfNew+"=") })
 	}
+	if q.Format == jobspec.HAMi {
+		q.Types = p.readGPUTypes()
+	}
+	if err := h.checkOwnHAMiLimit(ctx, p.Spec.Containers[at], q); err != nil {
+		return nil, nil, nil, err
+	}
 	pythonPath, canHook := p.pythonPath(at)
 	q.Hook = canHook && q.Format == jobspec.Kubernetes
 	if err := p.Spec.Containers[at].checkCommand(q); err != nil {

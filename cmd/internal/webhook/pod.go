@@ -36,6 +36,8 @@ type Question struct {
 	Margin string
 	// OtherGPUs are the models beside GPU that the pod may land on.
 	OtherGPUs []string
+	// Types has the last word on which models those are.
+	Types GPUTypes
 	// Lengths is one length, or lengths and ranges of many inputs in one process.
 	Lengths          string
 	Batch, ChunkSize int
@@ -216,11 +218,6 @@ func (p pod) misspelt() error {
 // settings are the allocator's variables, which are part of every question. A limit that the
 // container has already is its author's choice, and an error here.
 func (c container) settings() (env []string, err error) {
-	for _, name := range []string{"nvidia.com/gpumem", "nvidia.com/gpumem-percentage"} {
-		if c.Resources.Limits[name] != "" {
-			return nil, fmt.Errorf("the container has its own limit in %s", name)
-		}
-	}
 	last := map[string]variable{} // of two with one name, the later counts
 	for _, v := range c.Env {
 		last[v.Name] = v

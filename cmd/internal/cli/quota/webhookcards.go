@@ -95,6 +95,9 @@ func (f webhookFlags) answer(
 	if err != nil {
 		return jobspec.Spec{}, err
 	}
+	if models, err = pod.Types.Choose(models); err != nil {
+		return jobspec.Spec{}, err
+	}
 	q := &f.question
 	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
 	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize
@@ -118,7 +121,7 @@ func (f webhookFlags) answer(
 	for _, model := range models {
 		q.GPU = model
 		q.CardMemory = pod.CardMemory
-		isUsual := cards.SameGPU(usual.GPU, model) || (usual.GPU == "" && pod.GPU == "")
+		isUsual := cards.SameGPU(usual.GPU, model) || (usual.GPU == "" && pod.GPU == "" && pod.Types.Use == nil)
 		if isUsual && q.CardMemory == "" { // the flag's total is of the flag's card
 			q.CardMemory = usual.CardMemory
 		}

@@ -75,7 +75,9 @@ with nvidia.com/gpu.product, a cloud's label for the model, or its machine type.
 labels do not tell, name the card in oomfleet/gpu. Azure's label for an A10 does not, since
 it may mean a part of one. A pod that selects none may land on any model in the fleet, or
 on that of --gpu. For several models it gets the largest quota, and needs PYTHONPATH
-unless the format is hami or mps.
+unless the format is hami or mps. With hami, the annotations nvidia.com/use-gputype and
+nvidia.com/nouse-gputype choose among the models as well. A container with its own
+nvidia.com/gpumem keeps that, and is told if the job needs more.
 
 The annotation oomfleet/assumes says how the job must load its model, and which
 oomfleet/params ask for another way. oomfleet/note says that its cap was just too low for
