@@ -16,7 +16,8 @@ import (
 type outgrown struct{ apiserver.ReadOnly }
 
 func (outgrown) Submit(context.Context, coordinator.SubmitRequest) (coordinator.SubmitReply, error) {
-	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w", &registry.OldMemberError{ID: "c", Needs: 14, Has: 13})
+	old := &registry.OldMemberError{ID: "c", Needs: registry.OldestPeerFormat + 1, Has: registry.OldestPeerFormat}
+	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w", old)
 }
 
 // TestOlderCoordinator: a write that waits for an upgrade says so.

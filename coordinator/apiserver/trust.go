@@ -9,7 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/answers/trust"
 )
 
-// Package trust has the rule. This file and trustformulas.go apply it to the routes that give an amount.
+// Package trust has the rule. This file and trustformulas.go apply it to the routes that give an amount, with the
+// functions of package api that the client uses too.
 
 // TrustQuery has the parameters by which a request asks for less than a trusted answer, or for more. They are declared
 // here for the OpenAPI document, and read by withPolicy. It is exported for huma, like SubjectQuery.
