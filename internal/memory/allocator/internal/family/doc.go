@@ -2,6 +2,34 @@
 // is a [Family], which gives a program of package caching for a size that nobody recorded. It predicts every single
 // allocation rather than a peak, because fragmentation depends on their order. Start reading at [Family], then piece.
 //
+// # A worked example
+//
+// A tiny job loads its weights, computes activations and attention scores, and frees the last two. It is recorded at
+// four lengths L, all at batch 1. Without their addresses, the recordings have the same five steps, and differ only in
+// these sizes in bytes:
+//
+//	step                        L=128      L=256      L=384       L=512    formula
+//	allocate the weights    8,000,000  8,000,000  8,000,000   8,000,000    8,000,000
+//	allocate activations      524,288  1,048,576  1,572,864   2,097,152    4096 L
+//	allocate the scores     1,048,576  4,194,304  9,437,184  16,777,216    64 L²
+//	free the scores
+//	free the activations
+//
+// [BuildFamily] reads each row by itself, and finds the polynomial with the fewest terms that goes through it. The
+// steps with their formulas are one piece. As a test, each recording is then left out in turn, and the other three
+// must predict it to the byte. The piece's [Domain] reaches from three quarters of the shortest length to four times
+// the longest, so from 96 to 2048.
+//
+// Nobody has recorded length 300. [Family.At] gives it the same steps, with 8,000,000, 1,228,800 and 5,760,000 bytes.
+// That is where this package ends: package caching replays the program, and finds out under which caps it passes.
+//
+// Real jobs are seldom so regular. Suppose that a kernel takes a workspace only at length 512. That recording then has
+// two more steps, so BuildFamily fails with [ErrSequencesDiffer]. The other ways below are for such jobs. They are
+// stages and not alternatives: package memorymodel calls [FitFamilyWithTies], then [Family.WithRecordings], and then
+// [Family.WithJumps].
+//
+// example_test.go runs this example.
+//
 // # Method
 //
 // Each recording is reduced to its steps, which are its allocations and frees without addresses, and to their sizes.
