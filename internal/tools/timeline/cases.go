@@ -43,7 +43,14 @@ type Map struct {
 func (r *Run) Cases(set allocator.Settings, stop func() bool) (Map, error) {
 	m := Map{Step: 2 << 20}
 	var err error
-	m.SweepResult, err = r.sweep(allocator.SweepOptions{Settings: set, Recorded: r.recorded, Step: m.Step, DeviceTotal: r.total, Stop: stop})
+	options := allocator.SweepOptions{
+		Settings: set, Recorded: r.recorded, Step: m.Step, DeviceTotal: r.total, Stop: stop,
+	}
+	m.SweepResult, err = r.sweep(options)
+	if err == nil && m.AboveDevice { // its boundary lies among the quotas of larger cards
+		options.DeviceTotal = 0
+		m.SweepResult, err = r.sweep(options)
+	}
 	switch {
 	case errors.Is(err, allocator.ErrTooManyReplays), errors.Is(err, allocator.ErrTooMuchWork):
 		return Map{}, fmt.Errorf("%w: %w", ErrManyPaths, err)
