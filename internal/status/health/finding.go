@@ -165,6 +165,27 @@ type Finding struct {
 	Failure proto.Failure `json:"failure,omitempty"`
 	// Sweeps is set for ResultsOutdated. It is a pointer so that findings can be compared, as in earlier releases.
 	Sweeps *[]Sweep `json:"sweeps,omitempty" doc:"for results_outdated, each matrix with its reasons"`
+	// About is set for the other findings that concern some sweeps. It is a pointer for the same reason.
+	About *[]string `json:"about,omitempty" doc:"the ids of the sweeps, or the names of the matrices, that it concerns"`
+}
+
+// Concerning returns the finding with the ids of the sweeps, or the names of the matrices, that it is about.
+func (f Finding) Concerning(names ...string) Finding {
+	f.About = new(slices.Compact(slices.Sorted(slices.Values(names))))
+	return f
+}
+
+// ListSweeps returns the ids of the sweeps, or the names of the matrices, that the finding is about.
+func (f Finding) ListSweeps() (names []string) {
+	if f.Sweeps != nil {
+		for _, s := range *f.Sweeps {
+			names = append(names, string(s.Matrix.ID))
+		}
+	}
+	if f.About != nil {
+		names = append(names, *f.About...)
+	}
+	return names
 }
 
 // New returns a finding about one thing.

@@ -220,7 +220,7 @@ func FailedCells(cells []FailedCell, now time.Time) []Finding {
 	last := slices.MaxFunc(cells, func(a, b FailedCell) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Reason, b.Reason)) })
 	message := lists.Counted(len(cells), "cell") + " failed in the last three days, in " + statustext.ListNames(sweeps)
 	f := New(CellsFailed, "", message, "see fleetctl matrix status "+last.Sweep)
-	return []Finding{f.Because(last.Reason).Of(len(cells))}
+	return []Finding{f.Because(last.Reason).Of(len(cells)).Concerning(sweeps...)}
 }
 
 // Panicked reports some panics of one kind of task. message says which, and detail is what the last one said.

@@ -62,7 +62,7 @@ func describeChange(alike []Status) string {
 func reportObstacle(alike []Status, subject string) health.Finding {
 	s := alike[0]
 	report := func(why, advice string) health.Finding {
-		return health.New(health.JobChanged, subject, describeChange(alike)+", "+why, advice)
+		return health.New(health.JobChanged, subject, describeChange(alike)+", "+why, advice).Concerning(s.Matrix)
 	}
 	submit := "submit the matrix " + s.Matrix + " again"
 	switch s.Obstacle {
@@ -95,7 +95,8 @@ func reportUndigested(alike []Status) health.Finding {
 	s := alike[0]
 	message := fmt.Sprintf("%s of %s ran before agents watched its files as they do now, and may be of an older job",
 		lists.Counted(cells, "cell"), s.Workload.Name)
-	return health.New(health.ResultsUnwatched, s.Matrix, message, "submit the matrix "+s.Matrix+" again").Of(cells)
+	finding := health.New(health.ResultsUnwatched, s.Matrix, message, "submit the matrix "+s.Matrix+" again")
+	return finding.Of(cells).Concerning(s.Matrix)
 }
 
 // ListActivities returns a sentence for each spot check and each changed job's sweep that runs or is about to.
