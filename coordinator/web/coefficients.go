@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/answers/esmfold"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
+	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -62,6 +63,11 @@ func (f fitted) IsTrusted() bool {
 	return len(caps) > 0 && formulaset.Set(caps).Warnings().Trusted()
 }
 
+// IsPartlyTrusted reports whether jobs can rely on its cap for some sizes.
+func (f fitted) IsPartlyTrusted() bool {
+	return slices.ContainsFunc(f.all.Target(proto.TargetCap), formulaset.IsTrusted)
+}
+
 func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	all, missing, err := client.AllCoefficients(r.Context(), nil)
 	if err != nil {
@@ -82,7 +88,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		return nil, err
 	}
 	d.Breakdown = d.Chosen.all.Breakdown()
-	d.Warnings = append(d.Warnings, d.Breakdown.Warnings...)
+	d.Warnings = lists.AddNew(d.Warnings, d.Breakdown.Warnings...)
 	d.Loading = esmfold.LoadingOfFormula(d.Chosen.Coefficients)
 	drawn := d.Chosen.all.Target(cmp.Or(d.Breakdown.Target, d.Chosen.Target))
 	pinned := drawn[0]
@@ -135,6 +141,7 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 		return err
 	}
 	d.Uncovered = describeUncovered(list.WarningList(), list.NotCoveredGPUs)
+	d.Warnings = list.WarningList().Only(warning.Stale).Messages()
 	for _, m := range list.Missing {
 		switch m.Reason {
 		case string(answer.UnknownDriver):

@@ -171,7 +171,8 @@ const namedHosts = 200
 func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
 	groups := []hostGroup{
 		{Title: "Different", Class: health.Warning}, {Title: "Upgraded, not checked", Class: unknown},
-		{Title: "Upgraded and good", Class: good}, {Title: "Not upgraded", Class: unknown},
+		{Title: "Upgraded and good", Class: good}, {Title: "Partly upgraded", Class: unknown},
+		{Title: "Not upgraded", Class: unknown},
 	}
 	stacks := d.Short()
 	for _, rows := range lists.Group(gpus, gpuRow.Name) {
@@ -180,7 +181,8 @@ func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
 		if n == nil {
 			continue
 		}
-		group := &groups[slices.Index([]bool{n.Different > 0, n.Upgraded > n.Checked, n.Checked > 0, true}, true)]
+		isIn := []bool{n.Different > 0, n.Upgraded > n.Checked, n.Checked > 0, n.GPUs.Upgraded > 0, true}
+		group := &groups[slices.Index(isIn, true)]
 		if len(group.Hosts) < namedHosts {
 			group.Hosts = append(group.Hosts, rows[0].Name())
 		} else {

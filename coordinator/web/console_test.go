@@ -158,6 +158,7 @@ func testOddPagesFit(b *browser, f *largeFleet) {
 	long := fmt.Sprintf("<b>%0200d", 0)
 	f.agents.add(proto.AgentInfo{ID: proto.AgentID(long), Host: long, Origin: proto.OriginMeasured, State: proto.AgentQuarantined, Reason: long,
 		Stack: proto.Stack{GPU: long, Driver: long, Torch: long}})
+	b.fits("odd-run", f.server.URL+f.openRun("testdata/simulated-overflow.parquet"))
 	for name, path := range map[string]string{"odd-home": "/", "odd-nodes": "/nodes", "odd-rollout": "/compare?after=smaller-new"} {
 		b.fits(name, f.server.URL+path)
 	}

@@ -114,7 +114,7 @@ func testTrustedAnswer(b *browser, n *node, home, run string) {
 	b.untilQuota(n)
 	need := b.text(`document.querySelector("#need").innerText`)
 	if !strings.Contains(need, "fleetctl run --cap") || !strings.Contains(need, "Trusted: yes") ||
-		strings.Contains(need, "Warning") {
+		strings.Contains(need, "Cause") {
 		b.Errorf("a trusted answer reads:\n%s", need)
 	}
 	cell := home + "/cells/" + string(quotatest.Cell(384, 1, 0).ID()) + "?origin=measured"

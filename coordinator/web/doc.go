@@ -8,6 +8,9 @@
 // texts of users stay text; charts are SVG that the style sheet colours, which is
 // why no plotting library draws them: theirs bring their own colours and fonts.
 //
+// No page judges an amount. Each gets the API's answer through ask.go, which marks any estimate that stands in for a
+// refusal, and shows that answer's warnings through trust.go.
+//
 // Start reading at New, then the view that you look for: each has a file and a
 // template of its name. The lists of nodes, sweeps and rollouts share list.go and
 // templates/parts.html. The top of assets/page.js says how a template marks the

@@ -15,7 +15,7 @@ func TestAnEstimateComesUnderItsWarningAndWithoutALineToPaste(t *testing.T) {
 	const (
 		line       = "fleetctl run"
 		home       = "/?seq_len=384"
-		ofEstimate = "The recommended cap is an estimate"
+		ofEstimate = "Trusted: no"
 	)
 	f := newHealthyFleet(t)
 	key := registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(384, 1, 0).ID()}
@@ -30,7 +30,7 @@ func TestAnEstimateComesUnderItsWarningAndWithoutALineToPaste(t *testing.T) {
 		Stack: proto.Stack{GPU: oldH200.gpu, Driver: "600.1"},
 	}
 	f.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: []registry.Sighting{unswept}}})
-	if page := f.shows(home, `id="need"`, "Warning: ", "600.1", "Cap for PyTorch"); strings.Contains(page, line) {
+	if page := f.shows(home, `id="need"`, ofEstimate, "600.1", "Cap for PyTorch"); strings.Contains(page, line) {
 		t.Errorf("an estimate comes with %s", line)
 	}
 	f.shows(run, "Recommended cap", ofEstimate, "600.1")

@@ -70,5 +70,5 @@ func sizeText(size int64) string {
 	if size >= 1<<10 && size < 1<<20 {
 		return fmt.Sprintf("%.4g KiB", float64(size)/(1<<10))
 	}
-	return proto.Bytes(size).String()
+	return bytesText(proto.Bytes(size))
 }

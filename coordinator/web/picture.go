@@ -33,8 +33,9 @@ type picture struct {
 	Why   string
 	Edges proto.Boundary
 	Cap   proto.Bytes // recommended; known for the recorded setting only
-	// CapWarnings say why Cap may be too low, if it is the fleet's.
-	CapWarnings []string
+	// CapVerdict is set if Cap is the fleet's. IsCapOfRecording says that it is not, although the run is.
+	CapVerdict       *trustVerdict
+	IsCapOfRecording bool
 	// Bounds replace Edges where the recording does not show the boundary.
 	Bounds *recording.Bounds
 }
@@ -47,6 +48,8 @@ type slider struct {
 	Low, High, Quota int64
 	// Top and Bottom are the edges of the picture.
 	Top, Bottom int64
+	// Card is the memory of the run's card, or 0 if that is not known.
+	Card int64
 }
 
 // drawing is what there is to see.
@@ -123,6 +126,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 		return picture{}, fmt.Errorf("%w: %w", errSetting, err)
 	}
 	p, set := picture{Conf: conf, slider: slider{Quota: quota}}, asked.AllocatorSettings()
+	p.Card = mebi(int64(run.Meta.DeviceTotal))
 	uncapped := run.course.Under(set, 0, stop)
 	m, err := timeline.Map{}, timeline.ErrManyPaths
 	if run.Result.BandsKnown && !run.isCostly() {
@@ -134,6 +138,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 		p.Whole, cases = true, m.Cases
 		p.Edges = replay.Boundary(m.SweepResult)
 		p.Low, p.High = mebi(cases[len(cases)-1].From), mebi(max(m.NoRetry, m.Boundary)*103/100)
+		p.High = min(p.High, mebi(cases[0].To-1)) // the cases of a run that fits its card may end there
 	case errors.Is(err, allocator.ErrStopped):
 		return picture{}, err
 	default:
@@ -149,7 +154,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	} else if p.Whole {
 		p.Bounds = asked.BoundsFor(p.Edges.Boundary)
 	}
-	p.Quota = cmp.Or(p.Quota, mebi(int64(p.Edges.Boundary)), p.High)
+	p.Quota = cmp.Or(p.Quota, p.firstQuota())
 	p.Quota = min(max(p.Quota/2*2, p.Low), p.High)
 	if p.Quota != quota {
 		p.MissingQuota = quota
@@ -162,6 +167,15 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	}
 	p.draw(run, asked, uncapped, cases)
 	return p, nil
+}
+
+// firstQuota returns the cap at which a chart opens: the boundary, unless the card has less.
+func (p *picture) firstQuota() int64 {
+	quota := cmp.Or(mebi(int64(p.Edges.Boundary)), p.High)
+	if p.Card > 0 {
+		return min(quota, p.Card)
+	}
+	return quota
 }
 
 // errSetting is returned for a setting that torch would refuse too.

@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,7 +10,6 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/memory/cards"
@@ -130,50 +128,55 @@ type answered struct {
 	asked
 	Need    *api.Recommendation
 	Largest *api.Largest
-	Both    *api.QuotaComparison
-	// Refused is why there is no answer, in the API's words.
+	// Longer is an estimate of the longest input, where Largest ends with the fleet's knowledge.
+	Longer *api.Largest
+	Both   *api.QuotaComparison
+	// Refused is why there is no answer.
 	Refused string
 }
 
 // answers are the questions by name.
-func (s *site) answers() map[string]func(*http.Request, *api.Client, asked) (answered, error) {
-	return map[string]func(*http.Request, *api.Client, asked) (answered, error){"need": s.need, "fits": s.fits, "update": update}
+func (s *site) answers() map[string]func(*http.Request, asked) (answered, error) {
+	return map[string]func(*http.Request, asked) (answered, error){"need": s.need, "fits": s.fits, "update": s.update}
 }
 
-func (s *site) need(r *http.Request, client *api.Client, a asked) (answered, error) {
+func (s *site) need(r *http.Request, a asked) (answered, error) {
 	q := a.point()
 	q.Set("advice", "true")
-	answer, err := askWithFallback(s, client, q, func(c *api.Client, q url.Values) (api.Recommendation, error) { return c.Quota(r.Context(), q) })
-	return answered{asked: a, Need: &answer}, err
+	found, err := ask(s, r, q, (*api.Client).Quota)
+	return answered{asked: a, Need: &found}, err
 }
 
-func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, error) {
+func (s *site) fits(r *http.Request, a asked) (answered, error) {
 	q := a.point()
 	q.Del("seq_len")
 	q.Set("card_memory", a.Card)
 	q.Set("advice", "true")
-	ask := func(c *api.Client, q url.Values) (api.Largest, error) { return c.MaxSeqLen(r.Context(), q) }
-	found, err := askWithFallback(s, client, q, ask)
-	others := []func() (api.Largest, error){
-		func() (api.Largest, error) { return ask(client, carryingOver(q)) },
-		func() (api.Largest, error) {
-			builtIn, err := askBuiltIn(s, q, ask)
-			why := wording.StandInBuiltIn("no sweep has lengths that fill this card")
-			return answer.InPlaceOfFleet(builtIn, why), err
-		},
-	}
-	if a.Subject.isForAllDrivers() { // that question has carried over already
-		others = others[1:]
-	}
-	for _, other := range others {
-		if err != nil || found.LimitedBy != "domain" {
-			break
-		}
-		if longer, err := other(); err == nil && longer.Value > found.Value {
-			found = longer
+	found, err := ask(s, r, q, (*api.Client).MaxSeqLen)
+	out := answered{asked: a, Largest: &found}
+
+	if err == nil && out.AtLeast() && !found.At.IsBuiltIn() {
+		q.Del("advice")
+		if longer := s.estimateLongest(r, q); longer.Value > found.Value {
+			out.Longer = &longer
 		}
 	}
-	return answered{asked: a, Largest: &found}, err
+	return out, err
+}
+
+// estimateLongest is for a card that has room for more than the fleet knows. Its Value is 0 if there is no estimate.
+func (s *site) estimateLongest(r *http.Request, q url.Values) api.Largest {
+	carried, isFound := askOtherDrivers(s, r, q, (*api.Client).MaxSeqLen)
+	if isFound && carried.LimitedBy != "domain" {
+		return carried
+	}
+
+	why := wording.StandInBuiltIn("no sweep has lengths that fill this card")
+	builtIn, _ := askBuiltIn(s, r, q, (*api.Client).MaxSeqLen, why)
+	if carried.Value > builtIn.Value {
+		return carried
+	}
+	return builtIn
 }
 
 // Longest is the question for the longest run that fits.
@@ -186,57 +189,15 @@ func (a answered) Longest() asked {
 // not where the card does.
 func (a answered) AtLeast() bool { return a.Largest.LimitedBy == "domain" }
 
-// carryingOver makes a question's driver a list of one. The API then estimates what that driver lacks from the
-// results of the others, and adds the increase that the driver caused.
-func carryingOver(q url.Values) url.Values {
-	if q = maps.Clone(q); q.Get("driver") != "" {
-		q.Set("driver", q.Get("driver")+",")
-	}
-	return q
-}
-
-// askWithFallback asks the fleet. Where it has not swept enough, its other drivers come next, and then the
-// built-in measurements, which know nothing of a new driver. The templates mark both.
-func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(*api.Client, url.Values) (T, error)) (T, error) {
-	found, err := ask(client, q)
-	if p, ok := errors.AsType[*api.Problem](err); ok &&
-		(p.Code == string(answer.OutsideDomain) || p.Code == string(answer.NotCovered)) {
-		if estimate, err := ask(client, carryingOver(q)); err == nil {
-			return estimate, nil
-		}
-		if builtIn, err := askBuiltIn(s, q, ask); err == nil {
-			return answer.InPlaceOfFleet(builtIn, wording.StandInBuiltIn(p.Message)), nil
-		}
-	}
-	return found, err
-}
-
-func askBuiltIn[T any](s *site, q url.Values, ask func(*api.Client, url.Values) (T, error)) (none T, _ error) {
-	if q.Get("origin") == string(proto.OriginImported) {
-		return none, errors.New("the imported runs are from your own script, which has no built-in data")
-	}
-	client, err := s.carried()
-	if err != nil {
-		s.log.Error("the built-in measurements cannot be read", "error", err)
-		return none, err
-	}
-	client.AllowUntrusted()
-	q = maps.Clone(q)
-	q.Del("origin")
-	if q.Has("card_memory") {
-		q.Del("gpu")
-	}
-	return ask(client, q)
-}
-
-func update(r *http.Request, client *api.Client, a asked) (answered, error) {
+func (s *site) update(r *http.Request, a asked) (answered, error) {
 	if a.Driver == "" {
 		return answered{asked: a, Refused: "This workload was measured under one driver only. Submit its matrix again under the new one."}, nil
 	}
 	q := a.point()
 	q.Set("driver", cmp.Or(a.Subject.Swept, q.Get("driver")))
 	q.Set("with", "driver="+a.Driver)
-	answer, err := client.CompareQuotas(r.Context(), q)
+	// No estimate stands in here: the built-in measurements would hide the very difference that is asked for.
+	answer, err := s.client(r).CompareQuotas(r.Context(), q)
 	if lists.CompareNatural(answer.A.Driver, answer.B.Driver) > 0 { // the page calls them before and after
 		answer.A, answer.B = answer.B, answer.A
 	}
@@ -245,7 +206,7 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 
 // answer asks one question. That the API has no answer is one too; that it could
 // not be asked, or not by this caller, is an error.
-func (s *site) answer(r *http.Request, client *api.Client, name string, a asked) (answered, error) {
+func (s *site) answer(r *http.Request, name string, a asked) (answered, error) {
 	if a.Subject.Query == nil {
 		return answered{asked: a, Refused: nothingKnown}, nil
 	}
@@ -256,7 +217,7 @@ func (s *site) answer(r *http.Request, client *api.Client, name string, a asked)
 	if mistake != "" {
 		return answered{asked: a, Refused: mistake}, nil
 	}
-	out, err := s.answers()[name](r, client, a)
+	out, err := s.answers()[name](r, a)
 	if err != nil {
 		out.Refused, err = refusal(err)
 	}
@@ -265,14 +226,6 @@ func (s *site) answer(r *http.Request, client *api.Client, name string, a asked)
 
 // nothingKnown is the answer of an empty fleet.
 const nothingKnown = "no sweep has results yet"
-
-// refusal is the API's reason for having no answer; any other error stays one.
-func refusal(err error) (string, error) {
-	if p := (*api.Problem)(nil); errors.As(err, &p) && p.GetStatus() != http.StatusUnauthorized && p.GetStatus() != http.StatusForbidden {
-		return p.Message, nil
-	}
-	return "", err
-}
 
 // fragment answers one question alone, for a page that is open: the form asks for
 // it while somebody drags a slider.
@@ -288,7 +241,7 @@ func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 		about = nil
 	}
 	own := subject{Query: about, Swept: q.Get("swept"), Kind: proto.QuotaKind(q.Get("kind"))}
-	out, err := s.answer(r, s.client(r), name, askedIn(q, own))
+	out, err := s.answer(r, name, askedIn(q, own))
 	if err != nil {
 		s.refuse(w, r, err)
 		return

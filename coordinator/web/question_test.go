@@ -61,7 +61,7 @@ func TestQuestionsWithoutAnAnswer(t *testing.T) {
 	n.shows("/saves", "No sweep has results")
 	n.sweep("one", cell(128))
 	n.settle(cell(128), proto.GiB)
-	n.shows("/saves", "Cap for PyTorch", "expandable_segments", "Its figures come from")
+	n.shows("/saves", "Cap for PyTorch", "expandable_segments", "Trusted: no", "built-in measurements stand in")
 	standIn := n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "empty_cache()")
 	if strings.Contains(standIn, "fleetctl run") {
 		t.Error("the built-in measurements stand in with a line to paste")
@@ -141,4 +141,30 @@ func TestTheComparisonIsForTheDriverThatItsMenuShows(t *testing.T) {
 	f := newEmptyFleet(t)
 	f.rollOut("job", oldL40S, newL40S, 128)
 	f.shows("/?other="+newL40S.driver, "<option selected>"+oldL40S.driver, "Reserve before: "+oldL40S.driver)
+}
+
+func TestASizeBeyondTheSweepHasOneVerdictAndOneNextStep(t *testing.T) {
+	n, _ := newFleet(t)
+	page := n.shows("/?seq_len=2000"+oldDriver, "Trusted: no", "Cause: this fleet has not swept this size",
+		"To do: choose a shorter input", " MiB <small>(273.", `id="update"`, "add it to the job&#39;s matrix")
+	_, answers, _ := strings.Cut(page, `id="need"`)
+	for text, want := range map[string]int{"stand in": 1, "To do": 1, `class="notice`: 0, "extrapolate": 0} {
+		if got := strings.Count(answers, text); got != want {
+			t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, answers)
+		}
+	}
+}
+
+// The page's script parses an answer without scripting, so it would show what is meant for browsers without scripts.
+func TestAChangedAnswerHasNothingForBrowsersWithoutScripts(t *testing.T) {
+	f := newEmptyFleet(t)
+	f.rollOut("job", oldL40S, newL40S, 128, 256)
+	f.shows("/?seq_len=128", "<noscript><p class=\"soft after\">For job · NVIDIA L40S")
+	query := url.Values{"subject": {"workload=job&origin=simulated&driver=" + newL40S.driver}, "seq_len": {"128"},
+		"other": {oldL40S.driver}, "card": {"L40S"}}
+	for _, name := range []string{"need", "fits", "update"} {
+		if part := f.shows("/answer/"+name+"?"+query.Encode(), "data-bytes"); strings.Contains(part, "<noscript") {
+			t.Errorf("%s is:\n%s", name, part)
+		}
+	}
 }

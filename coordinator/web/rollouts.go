@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/health"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // rolloutRow is the rollout of one GPU model and driver.
@@ -53,6 +54,32 @@ func (r rolloutRow) Status() string {
 	return text
 }
 
+// Advice returns the conclusion as it holds today.
+func (r rolloutRow) Advice() string { return r.Qualify(r.Conclusion) }
+
+// Qualify says whom a conclusion's steps are for, if the rollout's status does not ask anybody to take them.
+func (r rolloutRow) Qualify(conclusion string) string {
+	switch {
+	case r.Action != diff.ActionChange:
+		return conclusion
+	case r.SupersededBy != "":
+		return "The report on " + string(r.SupersededBy) + " replaces this one, which said: " + conclusion
+	case r.IsForInformation():
+		return "This matters only if you have sized jobs for " + r.nameOldSide() + " alone. If so: " + conclusion
+	}
+	return conclusion
+}
+
+func (r rolloutRow) nameOldSide() string {
+	switch {
+	case r.GPU != r.BeforeGPU:
+		return "the " + diff.ShortGPU(r.BeforeGPU)
+	case r.Driver != r.BeforeDriver:
+		return "driver " + r.BeforeDriver
+	}
+	return "the earlier side"
+}
+
 // Class returns the style of the rollout's badge.
 func (r rolloutRow) Class() string {
 	switch {
@@ -83,12 +110,15 @@ type rolloutList struct {
 	Rows     []rolloutRow
 	Policies []rollout.Policy
 	Blocked  []string
+	// blockedPolicies are the sweeps that Blocked is about.
+	blockedPolicies []proto.MatrixID
 }
 
 // listRollouts leaves out the rollouts that only repeat an earlier one, as when a matrix is submitted every night.
 func listRollouts(r *http.Request, client *api.Client) (rolloutList, error) {
 	all, err := client.Rollouts(r.Context())
 	found := rolloutList{Policies: all.Policies, Blocked: rollout.DescribeBlocked(all.Blocked)}
+	found.blockedPolicies = lists.Map(all.Blocked, func(b rollout.Blocked) proto.MatrixID { return b.Policy })
 	for _, one := range all.Rollouts {
 		if one.SameAs == "" {
 			found.Rows = append(found.Rows, rolloutRow{RolloutSummary: one})
@@ -143,7 +173,7 @@ func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {
 		{key: "id", title: "Sweep", text: func(r rolloutRow) string { return string(r.Sweep.ID) }},
 		{key: "submitted", title: "Submitted", text: func(r rolloutRow) string { return r.Submitted.UTC().Format(time.RFC3339) }},
 		{key: "status", title: "Status", menu: true, text: rolloutRow.Status},
-		{key: "conclusion", title: "Conclusion", text: func(r rolloutRow) string { return r.Conclusion }},
+		{key: "conclusion", title: "Conclusion", text: rolloutRow.Advice},
 		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(r rolloutRow) string { return string(r.Origin) }},
 	}, r.URL.Query(), historyRows), all.Policies, all.Blocked}}, nil
 }

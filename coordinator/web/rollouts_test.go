@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -88,7 +89,7 @@ func TestChartOfARolloutIsToScale(t *testing.T) {
 
 func TestRolloutNamesItsNodes(t *testing.T) {
 	f := newLargeFleet(t, 200, 8)
-	page := f.shows("/compare", "30 nodes with the H200", `value="12"`, `value="10"`, `value="1"`,
+	page := f.shows("/compare", "120 H200 GPUs on 30 nodes", `value="48"`, `value="40"`, `value="1"`,
 		`id="hosts"`, "Different", oddHost, "Upgraded, not checked", "gpu-11", "gpu-12", "Upgraded and good", "gpu-01", "gpu-10", "Not upgraded", "gpu-13", "gpu-30")
 	if strings.Contains(page, "gpu-31") {
 		t.Error("a node with another card is listed")
@@ -120,7 +121,27 @@ func TestOnlyAnOpenRolloutSaysThatActionIsNeeded(t *testing.T) {
 		if page := f.shows(path, "for information"); strings.Contains(page, "action needed") {
 			t.Errorf("%s asks for action:\n%s", path, page)
 		}
+		const condition = "only if you have sized jobs for driver 570.86.15 alone. If so: Raise"
+		if page := f.shows(path); strings.Count(page, "Raise") != strings.Count(page, condition) {
+			t.Errorf("%s says to raise something, and not who has to:\n%s", path, page)
+		}
 	}
+}
+
+func TestARolloutCountsTheGPUsOfAPartlyUpgradedNode(t *testing.T) {
+	f := newEmptyFleet(t)
+	f.rollOut("job", oldL40S, newL40S, 128)
+	var seen registry.UpdateInventory
+	for _, on := range []stack{oldL40S, newL40S} {
+		seen.Seen = append(seen.Seen, registry.Sighting{
+			ID: proto.AgentID("sim-" + on.driver), Host: "mixed", Origin: proto.OriginSimulated, Stack: on.versions(),
+			Online: true, Seen: time.Now(),
+		})
+	}
+	f.apply(registry.Command{UpdateInventory: &seen})
+
+	f.shows("/compare?after=job-new", "2 L40S GPUs on 1 node", `id="upgraded" max="2" value="1"`,
+		"Partly upgraded", "mixed", "1 of 2 L40S GPUs upgraded")
 }
 
 func TestARolloutsTableHasNegativeNumbersAndItsOwnName(t *testing.T) {

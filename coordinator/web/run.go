@@ -127,7 +127,9 @@ func (s *site) runData(r *http.Request, client *api.Client) (runData, error) {
 		fleets := s.askFleetsQuota(r, client, found)
 		if fleets.AllocatorCap > 0 && fleets.AllocatorCap >= p.Edges.Boundary {
 			p.Cap = fleets.AllocatorCap
-			p.CapWarnings = fleets.WarningList().Doubts().Messages()
+			p.CapVerdict = new(verdictOn(fleets))
+		} else {
+			p.IsCapOfRecording = found.File == ""
 		}
 	}
 	return runData{Run: found, Menu: menuOf(found.Conf(), conf), Picture: p}, err

@@ -9,12 +9,12 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"slices"
 	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/cards"
 	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/internal/tools/timeline"
 	"github.com/oomfleet/oomfleet/proto"
@@ -43,6 +43,8 @@ type run struct {
 	Meta   trace.Meta
 	Events int
 	Result recording.Result // under the recorded settings
+	// Fit says whether it fits the card that it ran on.
+	Fit    recording.Fit
 	Peak   timeline.Peak
 	Lines  runLines
 	course *timeline.Run
@@ -61,17 +63,25 @@ func (r *run) isCostly() bool {
 	return r.course.Ops() >= costlyOps && (r.Result.Spread != nil || !r.Result.BandsKnown)
 }
 
-// Caveats are sentences on what the recording does not show.
-func (r *run) Caveats() (out []string) {
-	if b := r.Result.Bounds; b != nil {
-		out = append(out, "The boundary is not known: "+b.Reason+".", "Next: "+b.RecordNext+".")
+// Failure says in a sentence that the run has not fitted, or is empty.
+func (r *run) Failure() string {
+	switch {
+	case r.Fit.Fits == recording.No:
+		return "This run does not fit: " + r.Fit.Why + "."
+	case r.Result.Bounds != nil && r.Result.Bounds.Refused != nil:
+		return "This run ran out of memory."
 	}
+	return ""
+}
+
+// Caveats are sentences on what the recording does not show, other than its bounds and its warnings.
+func (r *run) Caveats() (out []string) {
 	if r.Result.Spread != nil && r.Result.CapCaveat() != "" {
 		out = append(out, "Cap under the recorded settings: "+r.Result.Cap.String()+", "+r.Result.CapCaveat()+".")
 	} else if r.Result.Spread != nil {
 		out = append(out, "Recommended cap under the recorded settings: "+r.Result.Cap.String()+".")
 	}
-	for _, note := range slices.Concat(r.Result.Warnings, r.Result.Notes) {
+	for _, note := range r.Result.Notes {
 		out = append(out, "Note: "+note+".")
 	}
 	return out
@@ -99,6 +109,7 @@ func openRun(path string, stop func() bool) (*run, error) {
 	if r.Result, err = r.source.Analyze(stop); err != nil {
 		return nil, err
 	}
+	r.Fit = r.source.SizeFor(r.Result, cards.Card{}, 0, stop).Fit
 	set := r.source.AllocatorSettings()
 	if r.course, err = timeline.Open(r.source.Events(), set, int64(r.Meta.DeviceTotal), stop); err != nil {
 		return nil, err

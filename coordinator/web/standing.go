@@ -31,7 +31,7 @@ func (s *standing) IsTrusted() bool { return s != nil && s.Trusted }
 // Class returns the banner's style.
 func (s *standing) Class() string {
 	switch {
-	case len(s.Causes) > 0:
+	case len(s.Causes) > 0, s.Failed > 0:
 		return health.Warning
 	case s.Trusted && !s.isBesideDoubt:
 		return good

@@ -82,7 +82,7 @@ func (s *site) addAnswers(r *http.Request, client *api.Client, d *startData) (er
 		answers["fits"] = &d.Fits
 	}
 	for name, into := range answers {
-		found, err := s.answer(r, client, name, d.Asked)
+		found, err := s.answer(r, name, d.Asked)
 		if err != nil {
 			return err
 		}

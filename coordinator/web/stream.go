@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -62,8 +63,8 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 		if d.Card != "" {
 			q.Set("card_memory", d.Card)
 		}
-		result, err := askWithFallback(s, client, q, func(c *api.Client, q url.Values) (api.Recommendation, error) {
-			return c.StreamQuota(r.Context(), d.Lengths, q)
+		result, err := ask(s, r, q, func(c *api.Client, ctx context.Context, q url.Values) (api.Recommendation, error) {
+			return c.StreamQuota(ctx, d.Lengths, q)
 		})
 		d.Need = &result
 		if d.Refused, err = refusal(err); err != nil {

@@ -1,9 +1,12 @@
 package web_test
 
 import (
+	"html"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -114,4 +117,34 @@ func TestASweepWithoutAnAgentNeedsAction(t *testing.T) {
 	n.shows("/sweeps?action=needed", "1 row", "waits for an agent")
 	n.settle(cell(128), proto.GiB)
 	n.shows("/sweeps?action=needed", "0 rows")
+}
+
+func TestSweepsNeedActionIfHomeWarnsOfThem(t *testing.T) {
+	failed := health.FailedCells([]health.FailedCell{{Sweep: "embed-1", At: time.Now()}}, time.Now())[0]
+	outdated := health.OutdatedSweeps([]health.Sweep{{Matrix: proto.MatrixRef{Name: "dock", ID: "dock-1"}}})[0]
+	changed := health.New(health.JobChanged, "fold", "its job has changed", "").Concerning("fold")
+	n := nodeWithFindings(t, failed, outdated, changed)
+	for i, id := range []string{"embed-1", "embed-2", "dock-1", "fold-1", "fold-2", "fine-1"} {
+		name, _, _ := strings.Cut(id, "-")
+		n.add(proto.MatrixID(id), name, cell(100+i))
+		n.settle(cell(100+i), proto.GiB)
+	}
+
+	n.shows("/health") // it waits for the first round of checks, which the list would not on a slow machine
+	n.shows("/sweeps?action=needed&sort=id", "3 rows, out of 6",
+		"dock-1", "not trusted", "embed-1", "cells failed", "fold-2", "job changed")
+}
+
+func TestASweepsPageHasTheStandingOfTheAPI(t *testing.T) {
+	n := newNode(t, false)
+	n.sweep("broken", cell(128))
+	n.settle(cell(128), 0)
+	standing, err := n.client().Standing(t.Context(), "s1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := n.shows("/sweeps/s1", html.EscapeString(standing.Headline()))
+	if standing.Trusted || strings.Contains(page, ` good">`) {
+		t.Errorf("a sweep without a result has the standing %+v, and the page:\n%s", standing, page)
+	}
 }

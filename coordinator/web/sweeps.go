@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -22,11 +23,21 @@ type sweepRow struct {
 	Rollouts []rolloutRow
 	// LacksAgent says that some of its cells wait for a GPU model and driver that no agent has.
 	LacksAgent bool
+	// Warnings say in a few words what Home warns of, other than a rollout or a missing agent.
+	Warnings []string
 }
 
-// NeedsAction implements listed. Failed cells do not count, because nobody can acknowledge them.
+// NeedsAction implements listed.
 func (s sweepRow) NeedsAction() bool {
-	return s.LacksAgent || len(s.Rollouts) > 0 && s.Rollouts[0].Open
+	hasOpenRollout := len(s.Rollouts) > 0 && s.Rollouts[0].Open
+	return s.LacksAgent || hasOpenRollout || len(s.Warnings) > 0
+}
+
+// sweepsData is what the list of sweeps shows.
+type sweepsData struct {
+	listWithPolicies[sweepRow]
+	// Unchecked says why the list may miss a sweep that needs action.
+	Unchecked []string
 }
 
 // Cards lists the sweep's GPU models without their brand.
@@ -70,7 +81,7 @@ func (s sweepRow) describeCells() string {
 }
 
 func (s sweepRow) describeRollouts() string {
-	texts := lists.Map(s.Rollouts, func(r rolloutRow) string { return r.Status() + ": " + r.Conclusion })
+	texts := lists.Map(s.Rollouts, func(r rolloutRow) string { return r.Status() + ": " + r.Advice() })
 	return strings.Join(texts, " ")
 }
 
@@ -87,13 +98,52 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 	for _, one := range rollouts.Rows {
 		bySweep[one.Sweep.ID] = append(bySweep[one.Sweep.ID], one)
 	}
+	checked := askFindings(r, client)
+	warnings := listWarnings(sweeps.Sweeps, checked.Findings, rollouts.blockedPolicies)
+
 	ctx, cancel := context.WithTimeout(r.Context(), findingsWithin)
 	defer cancel()
 	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow {
-		return sweepRow{s, bySweep[s.Matrix.ID], lacksAgent(ctx, client, s)}
+		return sweepRow{s, bySweep[s.Matrix.ID], lacksAgent(ctx, client, s), warnings[s.Matrix.ID]}
 	})
 	shown := newList(rows, sweepColumns(), r.URL.Query(), historyRows)
-	return listWithPolicies[sweepRow]{shown, rollouts.Policies, rollouts.Blocked}, nil
+	return sweepsData{listWithPolicies[sweepRow]{shown, rollouts.Policies, rollouts.Blocked}, checked.Notes}, nil
+}
+
+// listWarnings returns a label for each finding and each blocked policy, by the sweeps that they are about. sweeps has
+// the newest first, and that one stands for a matrix that a finding names.
+func listWarnings(
+	sweeps []registry.Summary, findings []api.Finding, blocked []proto.MatrixID,
+) map[proto.MatrixID][]string {
+	byName := map[string]proto.MatrixID{}
+	for _, s := range slices.Backward(sweeps) {
+		byName[s.Matrix.Name] = s.Matrix.ID
+	}
+	for _, s := range sweeps {
+		byName[string(s.Matrix.ID)] = s.Matrix.ID
+	}
+
+	warnings := map[proto.MatrixID][]string{}
+	for _, finding := range findings {
+		for _, name := range finding.ListSweeps() {
+			id := byName[name]
+			warnings[id] = lists.AddNew(warnings[id], labelFinding(finding.Kind))
+		}
+	}
+	for _, id := range blocked {
+		warnings[id] = lists.AddNew(warnings[id], "policy blocked")
+	}
+	return warnings
+}
+
+// labelFinding says in a few words what a finding has against a sweep.
+func labelFinding(kind health.Kind) string {
+	return cmp.Or(map[health.Kind]string{
+		health.CellsFailed:      "cells failed",
+		health.ResultsOutdated:  "not trusted",
+		health.JobChanged:       "job changed",
+		health.ResultsUnwatched: "job not watched",
+	}[kind], "see Health")
 }
 
 // lacksAgent reports whether a sweep is known to wait for an agent that is not there.
@@ -102,7 +152,9 @@ func lacksAgent(ctx context.Context, client *api.Client, s registry.Summary) boo
 		return false
 	}
 	progress, _ := client.Progress(ctx, s.Matrix.ID) // the list is of use without it, and Home says what has failed
-	return slices.ContainsFunc(progress.Waits, func(w proto.Wait) bool { return w.Reason == proto.WaitNoAgent })
+	areAllSetAside := len(progress.Waits) == 1 && progress.Waits[0].Cause == proto.StopSetAside
+	return areAllSetAside ||
+		slices.ContainsFunc(progress.Waits, func(w proto.Wait) bool { return w.Reason == proto.WaitNoAgent })
 }
 
 func sweepColumns() []column[sweepRow] {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -83,4 +84,37 @@ func TestAddressOfAnotherFile(t *testing.T) {
 	if got.Code != http.StatusNotFound {
 		t.Errorf("it gets %d: %s", got.Code, got.Body)
 	}
+}
+
+// openRun uploads a recording, and returns the address of its page.
+func (n *node) openRun(path string) string {
+	n.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		n.Fatal(err)
+	}
+	return n.send("run", content, nil).header.Get("Location")
+}
+
+// The recording is a simulated agent's, of ESMFold at length 2000 on an H200.
+func TestARunThatOverflowedItsCardHasAVerdictUnderEachCap(t *testing.T) {
+	n := newNode(t, false)
+	run := n.openRun("testdata/simulated-overflow.parquet")
+	n.shows(run, "This run does not fit: it is too large for H200", "the GPU was full", "At least</dt><dd>152998 MiB")
+
+	shownCase := regexp.MustCompile(`<p class="case (\w+)" data-from="\d+" data-to="\d+">`)
+	for query, want := range map[string]string{
+		"": "dies", "?quota=150000": "dies", "?quota=152998": "undetermined", "?quota=999999": "undetermined",
+		"?conf=expandable_segments:True": "dies",
+	} {
+		if shown := shownCase.FindAllStringSubmatch(n.shows(run+query), -1); len(shown) != 1 || shown[0][1] != want {
+			t.Errorf("%q shows %q, want %s", query, shown, want)
+		}
+	}
+}
+
+func TestARunThatHitItsCapSaysSoFirst(t *testing.T) {
+	n := newNode(t, false)
+	run := n.openRun("../../storage/trace/snapshot/testdata/gpt2-256-oom3000.pickle.gz")
+	n.shows(run, "This run ran out of memory", "the process reached its cap", "To do: ", `id="replay"`)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -20,9 +21,8 @@ const mostVariants = 16
 // variantsData is one run under other chunk sizes and environments.
 type variantsData struct {
 	asked
-	Rows    []variant // the smallest need first, those without an answer last
-	More    int
-	BuiltIn bool
+	Rows []variant // the smallest need first, those without an answer last
+	More int
 }
 
 // variant is the run under one chunk size and environment.
@@ -31,6 +31,8 @@ type variant struct {
 	Own           bool
 	Need          api.Recommendation
 	Saves         proto.Bytes
+	Verdict       trustVerdict
+	query         url.Values
 }
 
 // Reserve returns the amount that the start page shows: the reserve, or the quota where
@@ -74,39 +76,61 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 	}
 	others := variantsOf(a.Subject, all)
 	d.More = max(0, len(others)-mostVariants)
-	ask := func(c *api.Client, q url.Values) (api.Recommendation, error) { return c.Quota(r.Context(), q) }
-	first, _ := askWithFallback(s, client, a.point(), ask) // its row reports an error
-	d.BuiltIn = first.IsBuiltIn()
-	var own proto.Bytes
-	var refused []variant
 	for n, other := range others[:len(others)-d.More] {
 		other.Kind = a.Subject.Kind
-		q := asked{Subject: other, SeqLen: a.SeqLen, Batch: a.Batch}.point()
 		row := variant{Name: variantName(other), Own: n == 0}
-		if d.BuiltIn {
-			row.Need, err = askBuiltIn(s, q, ask)
-		} else {
-			row.Need, err = askWithFallback(s, client, q, ask)
-		}
+		row.query = asked{Subject: other, SeqLen: a.SeqLen, Batch: a.Batch}.point()
+		row.Need, err = ask(s, r, row.query, (*api.Client).Quota)
 		if row.Refused, err = refusal(err); err != nil {
 			return nil, err
 		}
-		switch {
-		case row.Refused != "":
-			refused = append(refused, row)
-			continue
-		case row.Own:
-			own = row.Reserve()
-		case row.Need.IsBuiltIn() && !d.BuiltIn: // subtract only answers from the same source
-			if builtIn, err := askBuiltIn(s, a.point(), ask); err == nil {
-				row.Saves = builtIn.Reserve - row.Reserve()
-			}
-		case own > 0:
-			row.Saves = own - row.Reserve()
+		if n > 0 {
+			row.Saves = s.findSaving(r, d.Rows[0], row)
 		}
 		d.Rows = append(d.Rows, row)
 	}
-	slices.SortStableFunc(d.Rows, func(a, b variant) int { return cmp.Compare(a.Reserve(), b.Reserve()) })
-	d.Rows = append(d.Rows, refused...)
+
+	slices.SortStableFunc(d.Rows, func(a, b variant) int {
+		return cmp.Or(trueFirst(a.Refused == "", b.Refused == ""), cmp.Compare(a.Reserve(), b.Reserve()))
+	})
+	addVerdicts(d.Rows)
 	return d, nil
+}
+
+// findSaving returns how much less a variant needs than the run as it was asked, or 0 if that is not known. The fleet
+// and the built-in measurements differ by more than the setting, so it subtracts only answers from one source.
+func (s *site) findSaving(r *http.Request, own, other variant) proto.Bytes {
+	if own.Refused != "" || other.Refused != "" {
+		return 0
+	}
+
+	if own.Need.IsBuiltIn() != other.Need.IsBuiltIn() {
+		fleets := &own
+		if own.Need.IsBuiltIn() {
+			fleets = &other
+		}
+		why := wording.StandInBuiltIn("it has swept only one of the two settings")
+		builtIn, isFound := askBuiltIn(s, r, fleets.query, (*api.Client).Quota, why)
+		if !isFound {
+			return 0
+		}
+		fleets.Need = builtIn
+	}
+	return own.Reserve() - other.Reserve()
+}
+
+// addVerdicts gives each row its verdict. A cause that several rows share is spelled out for the first only.
+func addVerdicts(rows []variant) {
+	var previous trustVerdict
+	for i, row := range rows {
+		v := verdictOn(row.Need)
+		rows[i].Verdict = v
+		if v.Cause != "" && v.Cause == previous.Cause {
+			rows[i].Verdict.Cause = "the same as above"
+			if v.Next == previous.Next {
+				rows[i].Verdict.Next = ""
+			}
+		}
+		previous = v
+	}
 }

@@ -35,7 +35,7 @@ func TestHomeSaysWhenAllIsFine(t *testing.T) {
 	f := newHealthyFleet(t)
 	f.shows("/health", allIsFine) // it waits for the first round of checks, which Home would not on a slow machine
 	f.shows("/?live", allIsFine, "GPUs online: 24 of 24")
-	if page := f.shows("/", "Cap for PyTorch"); strings.Contains(page, "Warning") {
+	if page := f.shows("/", "Cap for PyTorch"); strings.Contains(page, "Trusted: no") {
 		t.Errorf("a healthy fleet's answer has a warning:\n%s", page)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
-	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
@@ -29,7 +28,7 @@ const defaultSettings = "default settings"
 func words() template.FuncMap {
 	return template.FuncMap{
 		"asset": asset, "mark": markOf, "state": stateText, "basis": basisText, "env": proto.EnvString, "ago": ago, "holders": holdersOf,
-		"bytes": func(b proto.Bytes) string { return b.String() },
+		"bytes": bytesText, "amount": amountText,
 		"gib": func(b proto.Bytes) string {
 			return fmt.Sprintf("%.1f GiB", math.Ceil(10*float64(b)/float64(proto.GiB))/10)
 		},
@@ -38,7 +37,7 @@ func words() template.FuncMap {
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"isTrusted": formulaset.IsTrusted, "describeTrust": formulaset.DescribeTrust,
 		"sweepState": wording.SweepState, "cellProgress": wording.CellProgress, "countTested": wording.CountTested,
-		"trust": describeTrust, "otherWarnings": listOtherWarnings,
+		"verdictOn": verdictOn, "notes": listNotes,
 		"runCommand": jobspec.RunCommand,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
@@ -46,7 +45,7 @@ func words() template.FuncMap {
 		"job":        nameJob,
 
 		"shortError": shortError, "distinctWaits": statustext.DistinctWaits, "firstSentence": statustext.FirstSentence,
-		"isCarriedOver": isCarriedOver, "uncovered": describeUncovered, "finishedCells": countFinishedCells,
+		"isCarriedOver": isCarriedOver, "finishedCells": countFinishedCells,
 		"contains": strings.Contains, "outcome": describeRunOutcome, "keepFlags": keepFlagsWhole,
 	}
 }
@@ -57,6 +56,22 @@ func shortError(chain string) string { return statustext.Shorten(chain, statuste
 // isCarriedOver reports whether an answer's amount under some driver is estimated from another driver's results.
 func isCarriedOver(r answer.Recommendation) bool {
 	return slices.ContainsFunc(r.Drivers, func(d answer.DriverQuota) bool { return d.CarriedFrom != "" })
+}
+
+// bytesText returns an amount in MiB, however large it is, since that is the unit in which caps and reserves are set.
+func bytesText(b proto.Bytes) string {
+	if b > -proto.MiB && b < proto.MiB {
+		return b.String()
+	}
+	return b.InMiB()
+}
+
+// amountText is bytesText for an amount that is 0 where it is not known.
+func amountText(b proto.Bytes) string {
+	if b == 0 {
+		return "not known"
+	}
+	return bytesText(b)
 }
 
 // mibText returns an amount in whole MiB, rounded up.
@@ -72,16 +87,6 @@ func dropServerFlags(flags string) string {
 
 // basisText says what an answer rests on, in the words of quota recommend.
 func basisText(r answer.Recommendation) string { return "Basis: " + jobspec.DescribeBasis(r) + "." }
-
-func describeTrust(r answer.Recommendation) string {
-	label, verdict := wording.Trust(r.WarningList())
-	return label + ": " + verdict
-}
-
-// listOtherWarnings returns why an answer cannot be trusted, without the GPUs that it does not cover.
-func listOtherWarnings(r answer.Recommendation) []string {
-	return r.WarningList().Doubts().Without(warning.NotCovered).Messages()
-}
 
 // ago is how long a time lies back, roughly.
 func ago(t time.Time) string {
