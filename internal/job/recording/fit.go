@@ -94,6 +94,14 @@ func (r *Run) SizeFor(res Result, card cards.Card, others proto.Bytes, stop func
 	on.outside = *cmp.Or(OnCard(sizing.Evidence{Outside: r.outside, MeasuredOn: measuredOn}, card).Outside, new(on.card.Context()))
 	on.room = on.card.Usable - others - on.outside
 	res.Fit = r.findUncapped(on, stop)
+	if largest := proto.Bytes(r.wanted.LargestBlock(int64(on.card.Usable))); largest > 0 && on.isOther {
+		if size, line := r.findOversized(largest); size > 0 {
+			res.Fits = No
+			res.Why = fmt.Sprintf("one tensor of %d MiB%s is larger than the %d MiB that expandable_segments_reserve "+
+				"allows on %s", toMiB(size), line, toMiB(largest), on.card)
+			return res
+		}
+	}
 	if res.Fits, res.Why = r.judge(on); res.Fits != Yes && res.Fits != Barely && !res.KeepsEverything {
 		if size, line := r.findOversized(on.card.Usable); size > 0 && res.Handler == "" && (!res.SizedFromCard || !on.isOther) {
 			res.Fits, res.OversizedTensor = No, size

@@ -32,6 +32,9 @@ func Find(q *Query) (Finding, error) {
 	if err := q.refuseMisfit(f); err != nil {
 		return Finding{}, err
 	}
+	if err := q.refuseSmallReserve(f); err != nil {
+		return Finding{}, err
+	}
 	if !f.IsFound() {
 		return Finding{}, q.refuse(f.Warnings)
 	}

@@ -52,11 +52,14 @@ func Open(
 	finder := &Finder{
 		Situation: situation,
 		Placement: place,
-		Models:    models.Open(situation.Knowledge, settings, tools),
 		Now:       fleet.Now,
 		fleet:     fleet,
 		question:  q,
 	}
+	if total := finder.FindCard().Usable; total > 0 {
+		settings.Settings = settings.OnCard(int64(total))
+	}
+	finder.Models = models.Open(situation.Knowledge, settings, tools)
 	finder.formulas = sync.OnceValue(finder.listFormulas)
 	finder.holes = sync.OnceValue(finder.listHoles)
 	finder.fitBeforeGrowth = sync.OnceValue(func() *facts.Fit { return fleet.FindFitBeforeGrowth(situation.Knowledge) })

@@ -212,3 +212,33 @@ func TestAFleetBorrowsFromTheBuiltInData(t *testing.T) {
 		{"a size that it knows only roughly", esmfold(certified(44000)), fold(200, 1, advise, torch("")), ""},
 	})
 }
+
+func TestASmallReserveForExpandableSegments(t *testing.T) {
+	small := func(reserve string) string { return expands + ",expandable_segments_reserve:" + reserve }
+	esmfold := func(length int, reserve, card string) answer.Job {
+		return fold(length, 1, torch("2.16"), conf(small(reserve)), gpu(card))
+	}
+	const reserve = "0.5G"
+	swept := fleetOf(cell(100, 1, withConf(small(reserve)), recorded(700), certified(1000), onTorch("2.16.0")))
+	unswept := one(traced(700), certified(1000), onTorch("2.16.0"))
+	for name, c := range map[string]struct {
+		fleet     quota.Adviser
+		job       answer.Job
+		isRefused bool
+	}{
+		"a tensor above a share of the card": {builtIn(t), esmfold(800, "0.2", "RTX 5090"), true},
+		"the same share of a larger card":    {builtIn(t), esmfold(800, "0.2", "H200"), false},
+		"a tensor above a size":              {builtIn(t), esmfold(800, "6G", "H200"), true},
+		"small tensors":                      {builtIn(t), esmfold(100, "0.2", "RTX 5090"), false},
+		"too large to replay":                {builtIn(t), esmfold(6000, "40G", "H200"), true},
+		"a size that has passed with it":     {swept, job(100, 1, conf(small(reserve))), false},
+		"a size that has not":                {unswept, job(100, 1, conf(small(reserve))), true},
+		"a reserve above the boundary":       {unswept, job(100, 1, conf(small("40G"))), false},
+	} {
+		_, err := c.fleet.Answer(c.job)
+		isExplained := err != nil && strings.Contains(err.Error(), "expandable_segments_reserve")
+		if (err != nil) != c.isRefused || isExplained != c.isRefused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

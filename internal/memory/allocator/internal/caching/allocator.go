@@ -200,7 +200,7 @@ func (a *Allocator) acquire(set uint16, size int64) int32 {
 	if id == none && a.maxSplit != unlimited && a.releaseOversize(set, size) {
 		id = a.grow(set, size)
 	}
-	if id == none && !a.private(set) { // a capture must not wait for the device
+	if id == none && a.mayRetry(set) {
 		a.flush()
 		a.stats.Retries++
 		if a.retried != nil {

@@ -15,13 +15,14 @@
 // release_cached_blocks):
 //
 //   - Free blocks serve only requests of the same pool and stream, which together are a [Lane].
-//   - A request that the limit refuses is not retried after a flush.
+//   - A request that the limit refuses is not retried after a flush, except in a MemPool from torch 2.13 on.
 //   - Flushes and garbage collection leave the pool alone while its owner lives.
 //
 // No trace shows when the owner goes. A pool's segments are therefore given back where the recording gave them back,
 // and never earlier, so a run may need less than predicted. Not modelled are use_on_oom and no_split of MemPool, the
 // checkpoints of torch.compile's graph trees, and that a capture also denies the retry to other streams. The
-// self-check reports no_split and checkpoints where they move a block.
+// self-check reports no_split and checkpoints where they move a block. A MemPool is told from a graph only on the
+// default stream.
 //
 // # Replays
 //

@@ -46,9 +46,12 @@ func (a *Allocator) extent(id int32) int64 {
 }
 
 // mapFor returns a block of at least size bytes of a range, in no set, mapping
-// pages as needed; none when the device refuses. What was mapped before the
-// refusal stays mapped.
+// pages as needed; none when the device refuses, or no range is large enough.
+// What was mapped before the refusal stays mapped.
 func (a *Allocator) mapFor(set uint16, size int64) int32 {
+	if reserve := a.reserveOf(set); reserve > 0 && size > reserve {
+		return none
+	}
 	id := a.runFor(set, size)
 	if a.blocks[id].state == unmapped {
 		id = a.mapFront(id, min(a.blocks[id].size, size))
@@ -85,9 +88,12 @@ func (a *Allocator) runFor(set uint16, size int64) int32 {
 	return a.openRange(set, size)
 }
 
-// openRange reserves the address space of 9/8 of the card.
+// openRange reserves the address space of 9/8 of the card, unless the settings ask for less.
 func (a *Allocator) openRange(set uint16, size int64) int32 {
 	length := max(upTo(a.total+a.total/8, a.page(set)), upTo(size, a.page(set)))
+	if reserve := a.reserveOf(set); reserve > 0 {
+		length = min(length, reserve)
+	}
 	r := expandableRange{base: a.place.take(length, upTo(size, a.page(set))), size: length}
 	if a.sweep.tie != nil && len(a.streams.unmapped[set]) > 0 {
 		a.sweep.tie() // two ranges of one pool and stream: addresses say which goes first

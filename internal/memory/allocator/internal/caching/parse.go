@@ -148,21 +148,12 @@ func Keys() []string {
 	}
 }
 
-// skipList passes over a list in brackets.
-func (t *tokens) skipList(key string) error {
-	end := slices.Index(t.words[t.at:], "]")
-	if t.peek() != "[" || end < 0 {
-		return fmt.Errorf("%s takes a list like [serving:0.5]", key)
-	}
-	t.at += end + 1
-	return nil
-}
-
-func (s *parsed) setKey(key string, t *tokens) error {
+func (s *parsed) setKey(key string, t *tokens) (err error) {
 	s.keys[key] = true
 	switch key {
 	case "expandable_segments_reserve_by_class":
-		return t.skipList(key)
+		s.ClassReserve, err = parseClassReserves(key, t)
+		return err
 	case "roundup_power2_divisions":
 		return s.setDivisions(t)
 	}
@@ -192,11 +183,9 @@ func (s *parsed) setKey(key string, t *tokens) error {
 		return setBool(key, value, &s.throws)
 	case "pinned_num_register_threads", "pinned_reserve_segment_size_mb", "pinned_max_round_threshold_mb", "pinned_max_cached_size_mb":
 		return checkPinned(key, value)
-	case "expandable_segments_reserve": // address space, not memory
-		if f, err := strconv.ParseFloat(strings.TrimSuffix(value, "G"), 64); err != nil || !(f > 0) {
-			return fmt.Errorf("%s must be a fraction of the GPU's memory like 0.5 or a size like 40G, not %.80q", key, value)
-		}
-		return nil
+	case "expandable_segments_reserve":
+		s.Reserve, err = parseReserve(key, value)
+		return err
 	}
 	return fmt.Errorf("unknown key %.80q; valid keys: %s", key, strings.Join(Keys(), ", "))
 }

@@ -45,7 +45,8 @@ func TestParseSettings(t *testing.T) {
 		{"roundup_power2_divisions:[>:4,256:2]", Settings{Divisions: [16]int64{2, 2, 2, 2, 2, 2, 2, 2, 2, 4, 4, 4, 4, 4, 4, 4}}},
 		{"roundup_power2_divisions:[256:0,512:2]", Settings{Divisions: [16]int64{9: 2}}},
 		{"pinned_free_catch_all:True,pinned_max_round_threshold_mb:64,pinned_max_cached_size_mb:64", Settings{}},
-		{"expandable_segments_reserve:40G,expandable_segments_reserve_by_class:[a:0.5,b:4G],expandable_segments:True", Settings{Expandable: true}},
+		{"expandable_segments_reserve:40G,expandable_segments_reserve_by_class:[a:0.5,b:4G],expandable_segments:True",
+			Settings{Expandable: true, Reserve: Reserve{Bytes: 40 << 30}, ClassReserve: Reserve{0.5, 4 << 30}}},
 		{"pinned_use_cuda_host_register:True,pinned_num_register_threads:8", Settings{}},
 		{"release_lock_on_cudamalloc:True,graph_capture_record_stream_reuse:False", Settings{}},
 	} {

@@ -94,6 +94,17 @@ func (a Action) inFlush() bool { return a.releases() || a == FreeCompleted }
 // private is whether a free set is one of a private pool.
 func (a *Allocator) private(set uint16) bool { return a.streams.lanes[set/2].Private() }
 
+// mayRetry reports whether a refused request is retried after a flush. A capture must not wait for the device, so it
+// never is. Up to torch 2.12, a MemPool counts as a capture.
+//
+// A pool's name does not tell the two apart, since graph_pool_handle gives a graph one like a MemPool's. But
+// nothing can be captured on the default stream. On other streams, a private pool is taken for a graph's.
+func (a *Allocator) mayRetry(set uint16) bool {
+	lane := a.streams.lanes[set/2]
+	isFrom213 := a.ties == TiesBySegmentAge
+	return !lane.Private() || (isFrom213 && lane.Handle == 0)
+}
+
 // releasePool gives back what is unused in a lane of a pool that nobody owns any more.
 func (a *Allocator) releasePool(lane int32) {
 	a.scratch = a.all(&a.sets[2*lane+1], a.all(&a.sets[2*lane], a.scratch[:0]))

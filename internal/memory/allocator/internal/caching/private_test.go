@@ -50,6 +50,30 @@ func TestPrivatePoolRules(t *testing.T) {
 	}
 }
 
+func TestAMemPoolIsRetriedFromTorch213On(t *testing.T) {
+	const side = 7
+	for _, c := range []struct {
+		name, torch string
+		cached, in  Lane
+		mib         int64
+	}{
+		{"a MemPool", "2.13", Lane{}, Lane{Pool: -1}, 60},
+		{"an older torch", "2.11", Lane{}, Lane{Pool: -1}, 100},
+		{"an unknown torch", "", Lane{}, Lane{Pool: -1}, 100},
+		{"a graph with a pool handle", "2.16", Lane{}, Lane{Handle: side, Pool: -1}, 100},
+		{"the pool's own cache stays", "2.16", Lane{Pool: -1}, Lane{Pool: -1}, 100},
+	} {
+		r := newRig(Settings{})
+		r.Free(r.malloc(40<<20, r.lane(c.cached)))
+		r.malloc(60<<20, r.lane(c.in))
+
+		s, err := Sweep(r.events, SweepOptions{Settings: Settings{}.WithTies(TieRulesOf(c.torch))})
+		if err != nil || s.Boundary != c.mib<<20 {
+			t.Errorf("%s: boundary %d MiB, want %d; %v", c.name, s.Boundary>>20, c.mib, err)
+		}
+	}
+}
+
 // TestSweepOfPoolsIsEveryReplay: the map of a random program with pools says of each
 // quota what a replay under it does.
 func TestSweepOfPoolsIsEveryReplay(t *testing.T) {
@@ -69,6 +93,7 @@ func TestSweepOfPoolsIsEveryReplay(t *testing.T) {
 			}
 		}
 		set := rapid.SampledFrom([]Settings{{}, {Expandable: true}, {GCThreshold: 0.6}, {MaxSplit: 32 << 20}, {NoRetry: true}}).Draw(t, "settings")
+		set = set.WithTies(TieRulesOf(rapid.SampledFrom([]string{"2.11", "2.16"}).Draw(t, "torch")))
 		p, err := Compile(r.events)
 		if err != nil {
 			t.Fatal(err)

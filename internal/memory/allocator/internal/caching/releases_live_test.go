@@ -74,6 +74,7 @@ func liveConfs(torch string) []string {
 		"roundup_power2_divisions:4", "max_split_size_mb:24,garbage_collection_threshold:0.8",
 		"expandable_segments:True,roundup_power2_divisions:2", "max_split_size_mb:32,max_non_split_rounding_mb:40",
 		"large_segment_size_mb:32", "throw_on_cudamalloc_oom:True",
+		"expandable_segments:True,expandable_segments_reserve:0.1G",
 	}, func(conf string) bool {
 		_, err := ReadEnv(map[string]string{EnvConf: conf}, torch)
 		return err != nil

@@ -30,6 +30,8 @@ type Settings struct {
 	Divisions [16]int64
 	// Expandable is expandable_segments.
 	Expandable bool
+	// Reserve is expandable_segments_reserve, and ClassReserve the smallest of expandable_segments_reserve_by_class.
+	Reserve, ClassReserve Reserve
 	// Fraction is per_process_memory_fraction; 0 is unset. Replay ignores it:
 	// whoever knows the card's total turns it into a cap.
 	Fraction float64

@@ -61,7 +61,7 @@ func (s *sweeper) begin() error {
 		return s.meter.gaveUp("to start the quota search")
 	}
 	if first.OOM {
-		return ErrUncapped
+		return s.run.a.explainUncapped()
 	}
 	s.top = s.lowest(noQuota)
 	s.proven = cmp.Or(s.proven, safeLimits{noQuota, noQuota})

@@ -36,8 +36,8 @@ var newKeys = map[string]newKey{
 	"pinned_free_catch_all":                {12, false},
 	"pinned_max_round_threshold_mb":        {13, false},
 	"pinned_max_cached_size_mb":            {13, false},
-	"expandable_segments_reserve":          {15, false},
-	"expandable_segments_reserve_by_class": {15, false},
+	"expandable_segments_reserve":          {15, true},
+	"expandable_segments_reserve_by_class": {15, true},
 }
 
 const keyThrow = "throw_on_cudamalloc_oom"
