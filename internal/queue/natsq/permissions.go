@@ -37,7 +37,7 @@ type Grant struct {
 func CoordinatorUser(nkey string) User { return User{NKey: nkey, Note: "a coordinator"} }
 
 // An agent's machine runs other people's workloads, so whoever reads its credential must
-// not reach another stack. Each agent is a user with five subjects a stack, in the
+// not reach another stack. Each agent is a user with six subjects a stack, in the
 // server's own configuration: no operator, resolver or JWT. Hence coordinators make and
 // mend the consumers, which needs rights over whole streams. The server guards a result's
 // subject, Report.Result compares that with the content, and intake compares the stack with the
@@ -61,8 +61,9 @@ func AgentUser(nkey string, g Grant) User {
 		if pool != "*" {
 			durable = durableOf(pool)
 		}
-		u.Publish = append(u.Publish, infoSubject(TasksStream, durable), nextSubject(TasksStream, durable),
-			"$JS.ACK."+TasksStream+"."+durable+".*.*.*.*.*", resultPrefix+string(pool)+"."+agent)
+		u.Publish = append(u.Publish, infoSubject(TasksStream, durable), nextSubject(TasksStream, durable))
+		u.Publish = append(u.Publish, ackSubjects(TasksStream, durable)...)
+		u.Publish = append(u.Publish, resultPrefix+string(pool)+"."+agent)
 		u.Subscribe = append(u.Subscribe, controlPrefix+string(pool))
 	}
 	u.Publish = append(u.Publish, presencePrefix+agent)
@@ -100,6 +101,14 @@ func infoSubject(stream, durable string) string {
 }
 func nextSubject(stream, durable string) string {
 	return "$JS.API.CONSUMER.MSG.NEXT." + stream + "." + durable
+}
+
+// ackSubjects returns both forms of a consumer's acknowledgements. With the feature flag js_ack_fc_v2, a server puts
+// its domain and a hash of the account first. That form is longer, so neither pattern matches the other form of
+// another consumer.
+func ackSubjects(stream, durable string) []string {
+	consumer := stream + "." + durable
+	return []string{"$JS.ACK." + consumer + ".*.*.*.*.*", "$JS.ACK.*.*." + consumer + ".*.*.*.*.>"}
 }
 
 // refuse ends the calls that the server does not let this credential make. The

@@ -36,8 +36,8 @@ func (g guardedServer) as(name string) natsq.Config {
 	return natsq.Config{URL: g.url, Identity: natsq.Identity{NKeyFile: g.seed(name)}, Agent: name != "coordinator"}
 }
 
-// guarded runs a server that lets in a coordinator and one agent for each grant.
-func guarded(t *testing.T, cfg natsserver.Config, grants map[string]natsq.Grant) guardedServer {
+// drawUsers makes the seeds of a coordinator and of one agent for each grant.
+func drawUsers(t *testing.T, grants map[string]natsq.Grant) (guardedServer, []natsq.User) {
 	t.Helper()
 	g := guardedServer{dir: t.TempDir()}
 	draw := func(name string) string {
@@ -55,6 +55,13 @@ func guarded(t *testing.T, cfg natsserver.Config, grants map[string]natsq.Grant)
 		users = append(users, natsq.AgentUser(draw(name), grant))
 	}
 	draw("stranger") // of whom the server knows nothing
+	return g, users
+}
+
+// guarded runs a server that lets in a coordinator and one agent for each grant.
+func guarded(t *testing.T, cfg natsserver.Config, grants map[string]natsq.Grant) guardedServer {
+	t.Helper()
+	g, users := drawUsers(t, grants)
 	cfg.UsersFile = filepath.Join(g.dir, "users.conf")
 	if err := os.WriteFile(cfg.UsersFile, []byte(natsq.Authorization(users)), 0o600); err != nil {
 		t.Fatal(err)
@@ -309,6 +316,7 @@ func TestStolenCredential(t *testing.T) {
 		"take reports":            "$JS.API.CONSUMER.MSG.NEXT." + natsq.ResultsStream + ".intake",
 		"take their tasks":        "$JS.API.CONSUMER.MSG.NEXT." + natsq.TasksStream + ".pool-" + theirs,
 		"ack their tasks":         "$JS.ACK." + natsq.TasksStream + ".pool-" + theirs + ".1.2.1.1.0",
+		"ack theirs, long form":   "$JS.ACK._.hash." + natsq.TasksStream + ".pool-" + theirs + ".1.2.1.1.0",
 		"ack reports":             "$JS.ACK." + natsq.ResultsStream + ".intake.1.1.1.1.0",
 		"ack reports, long form":  "$JS.ACK._.hash." + natsq.ResultsStream + ".intake.1.1.1.1.0.x",
 		"publish its own task":    "oomfleet.task." + string(w.mine.Pool()) + ".m-1",
