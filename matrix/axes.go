@@ -75,7 +75,7 @@ func (r *reader) axes(n *yaml.Node) selection {
 	if !ok {
 		return selection{}
 	}
-	axes := r.selection(s, before)
+	axes := r.selection(s, before, nil)
 	if s.value("seq_len") == nil {
 		r.fail(s.node, "axes.seq_len is missing: the sizes of the input to try, such as its length or resolution, "+
 			"for example [128, 256]; if the job has no such size, write one fixed value, as in seq_len: 1")
@@ -92,14 +92,17 @@ func (r *reader) axes(n *yaml.Node) selection {
 }
 
 // selection reads the axes of a section. before is the number of problems before
-// the section's keys were read: a misspelt key may be any axis that is missing.
-func (r *reader) selection(s section, before int) selection {
+// the section's keys were read: a misspelt key may be any axis that is missing. scope is nil except for a rule.
+func (r *reader) selection(s section, before int, scope *ruleScope) selection {
 	sel := selection{at: s.node, params: s.value("params"), paramsPath: s.name("params")}
 	sel.hasUnknownKey = len(r.problems) > before
 	for axis, key := range axisNames() {
 		before := len(r.problems)
 		if n := s.value(key); n == nil {
 			sel.broken[axis] = sel.hasUnknownKey
+		} else if scope != nil && boundsOf(axis).most > 0 {
+			sel.values[axis] = r.ruleNumbers(n, s.name(key), axis, scope)
+			sel.broken[axis] = len(r.problems) > before || len(sel.values[axis]) == 0
 		} else if axis != paramsAxis {
 			sel.values[axis] = r.axisValues(n, s.name(key), axis)
 			sel.broken[axis] = len(r.problems) > before

@@ -115,6 +115,8 @@ func (r *reader) syntax(err error) {
 		text = r.lines[line-1]
 	}
 	switch {
+	case bareComparison().MatchString(text):
+		message += `; write a comparison in quotes, as in ">256"`
 	case twoColons.MatchString(text):
 		message += "; a value with a colon and a space in it is read as a key: write it without the space, or in quotes"
 	case strings.HasPrefix(strings.TrimLeft(text, " "), "\t"):

@@ -121,10 +121,10 @@ type FileAxes struct {
 // FileRule selects cells: each key is one value or a list of values, a key that
 // is left out means every value of that axis.
 type FileRule struct {
-	SeqLen    SeqLens    `json:"seq_len,omitempty"`
-	Batch     Batches    `json:"batch,omitempty"`
-	ChunkSize ChunkSizes `json:"chunk_size,omitempty"`
-	Driver    Drivers    `json:"driver,omitempty"`
+	SeqLen    RuleNumbers `json:"seq_len,omitempty"`
+	Batch     RuleNumbers `json:"batch,omitempty"`
+	ChunkSize RuleNumbers `json:"chunk_size,omitempty"`
+	Driver    Drivers     `json:"driver,omitempty"`
 	// Whole environments: {} matches the default settings only.
 	Env Envs `json:"env,omitempty"`
 	// Values of parameters. A parameter that is left out means every value of it.
@@ -185,6 +185,8 @@ type (
 	Batches []int
 	// ChunkSizes is one chunk size or a list of them.
 	ChunkSizes []int
+	// RuleNumbers is one number or condition, such as ">256", or a list of them.
+	RuleNumbers []int
 	// Drivers is one driver version or a list of them.
 	Drivers []string
 	// Envs is one environment or a list of them.

@@ -49,10 +49,11 @@ func (s paramSet) String() string {
 
 // paramSets reads what stands under params in the axes or in a rule: one item or a list of items, each with a value
 // or a list of values for some parameters. It returns false after a problem.
-func (r *reader) paramSets(n *yaml.Node, path string, w proto.Workload) (sets []paramSet, ok bool) {
+func (r *reader) paramSets(n *yaml.Node, path string, w proto.Workload, scope *ruleScope) (sets []paramSet, ok bool) {
 	before := len(r.problems)
+	shared := parameter{workload: w, isListed: follow(n).Kind == yaml.SequenceNode, scope: scope}
 	for _, item := range r.items(n, path) {
-		pairs := r.paramPairs(follow(item), path, w, follow(n).Kind == yaml.SequenceNode)
+		pairs := r.paramPairs(follow(item), path, shared)
 		if len(sets)+countCombinations(pairs, maxVariants) > maxVariants {
 			r.failTooManyVariants(item, path)
 			break
@@ -68,8 +69,8 @@ func (r *reader) failTooManyVariants(at *yaml.Node, path string) {
 }
 
 // paramPairs reads one item: a mapping, or KEY=VALUE pairs separated by single spaces. It leaves out the parameters
-// that have a problem. isListed says that the item is one of a list.
-func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload, isListed bool) (pairs []pair) {
+// that have a problem. shared has what they all have in common.
+func (r *reader) paramPairs(item *yaml.Node, path string, shared parameter) (pairs []pair) {
 	if item.Kind == yaml.ScalarNode && strings.Contains(item.Value, "=") {
 		item = r.splitPairs(item)
 	}
@@ -81,8 +82,10 @@ func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload, isLi
 	if r.refuseCutList(item, path) {
 		return nil
 	}
-	for _, p := range r.paramKeys(item, path, w) {
-		param := parameter{workload: w, name: p.name, place: path + "." + p.name, isListed: isListed}
+	for _, p := range r.paramKeys(item, path, shared.workload) {
+		param := shared
+		param.name = p.name
+		param.place = path + "." + p.name
 		if choices := r.paramChoices(param, p.value); len(choices) > 0 {
 			pairs = append(pairs, pair{key: p.key, name: p.name, choices: choices})
 		}
@@ -136,6 +139,9 @@ func (r *reader) itemChoices(p parameter, item *yaml.Node) (choices []choice) {
 		r.fail(item, "%s has %s where it needs a value; write one value, or a list like [2, 6]%s",
 			p.place, kindOf(item), p.explainParts())
 		return nil
+	}
+	if selected, isCondition := r.selectParams(p, item); isCondition {
+		return selected
 	}
 	values := []*yaml.Node{item}
 	if texts := p.split(item); texts != nil {

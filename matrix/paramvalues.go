@@ -34,6 +34,8 @@ type parameter struct {
 	isFixed bool
 	// isListed says that its values stand in a list, be it their own or one of combinations.
 	isListed bool
+	// scope is nil except in a rule.
+	scope *ruleScope
 }
 
 func (p parameter) isOfCommand() bool {

@@ -192,7 +192,7 @@ func proposeStep(from, to int) int {
 // hasUnknownNotation reports whether a text may give several numbers as another tool does, such as range(1,9,2) or
 // 1:9:2, and howToList has no advice for it.
 func hasUnknownNotation(text string) bool {
-	return strings.ContainsAny(text, "()[]{}:;,|* ") && howToList(text) == ""
+	return strings.ContainsAny(text, "()[]{}:;,|* <>≤≥") && howToList(text) == ""
 }
 
 // howToList says how to write several numbers, where a text looks as if it meant

@@ -14,7 +14,7 @@ import (
 const maxRules = 1000
 
 // rules reads the list of rules under a key.
-func (r *reader) rules(s section, key string) []selection {
+func (r *reader) rules(s section, key string, axes selection) []selection {
 	n := s.value(key)
 	if n == nil {
 		return nil
@@ -43,7 +43,7 @@ func (r *reader) rules(s section, key string) []selection {
 			r.fail(rule.node, "%s names no axis, so it would mean every cell; give it at least one", path)
 			continue
 		}
-		rules = append(rules, r.selection(rule, before))
+		rules = append(rules, r.selection(rule, before, &ruleScope{axes: axes, isExclude: key == "exclude"}))
 	}
 	return rules
 }

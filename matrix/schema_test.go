@@ -109,6 +109,10 @@ func valueTypes(t reflect.Type) *object {
 		return oneOrMany(orRange(number(1, MaxBatch)))
 	case reflect.TypeFor[ChunkSizes]():
 		return oneOrMany(orRange(number(0, MaxChunkSize)))
+	case reflect.TypeFor[RuleNumbers]():
+		numbers := orRange(number(0, MaxSeqLen))
+		condition := &object{Type: "string", Pattern: `^(([<>]=?|!=|\.\.) ?[0-9]+|[0-9]+\.\.[0-9]*)$`}
+		return oneOrMany(&object{OneOf: append(numbers.OneOf, condition)})
 	case reflect.TypeFor[Recycles]():
 		return number(0, MaxRecycles)
 	case reflect.TypeFor[MaxCells]():

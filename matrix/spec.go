@@ -136,8 +136,8 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	} else {
 		r.fail(s.node, "axes is missing: the values to combine, for example axes: {seq_len: [128, 256]}")
 	}
-	spec.exclude = r.rules(s, "exclude")
-	spec.include = r.rules(s, "include")
+	spec.exclude = r.rules(s, "exclude", spec.axes)
+	spec.include = r.rules(s, "include", spec.axes)
 	r.params(spec)
 	r.refuseSteeringVariables(spec)
 	r.target(s.value("target"), spec)

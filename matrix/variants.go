@@ -65,11 +65,11 @@ type variantAxis struct {
 func (r *reader) params(spec *Spec) {
 	axis := r.variantAxis(spec)
 	named := 0
-	readRule := func(rule *selection, resolve func(paramSet) []entry) {
+	readRule := func(rule *selection, isExclude bool, resolve func(paramSet) []entry) {
 		if rule.params == nil || named > maxRuleSets {
 			return
 		}
-		sets, ok := r.paramSets(rule.params, rule.paramsPath, spec.Workload)
+		sets, ok := r.paramSets(rule.params, rule.paramsPath, spec.Workload, &ruleScope{spec.axes, isExclude})
 		named += len(sets)
 		if named > maxRuleSets {
 			r.fail(rule.params, "the rules name more than %d combinations of parameters, which is the limit for a file",
@@ -81,10 +81,10 @@ func (r *reader) params(spec *Spec) {
 		}
 	}
 	for i := range spec.exclude {
-		readRule(&spec.exclude[i], axis.findMatches)
+		readRule(&spec.exclude[i], true, axis.findMatches)
 	}
 	for i := range spec.include {
-		readRule(&spec.include[i], axis.findOrMake)
+		readRule(&spec.include[i], false, axis.findOrMake)
 		if spec.include[i].params != nil && len(spec.listParams()) > maxVariants {
 			r.failTooManyVariants(spec.include[i].params, spec.include[i].paramsPath)
 			spec.axes.broken[paramsAxis] = true
@@ -99,7 +99,7 @@ func (r *reader) variantAxis(spec *Spec) variantAxis {
 	axis := variantAxis{workload: spec.Workload, given: spec.given, sets: []paramSet{{at: axes.at}}}
 	isWhole := !spec.given.isBroken && !axes.broken[paramsAxis]
 	if axes.params != nil {
-		sets, ok := r.paramSets(axes.params, axes.paramsPath, spec.Workload)
+		sets, ok := r.paramSets(axes.params, axes.paramsPath, spec.Workload, nil)
 		axis.sets = sets
 		isWhole = isWhole && ok
 	}
