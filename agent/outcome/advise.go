@@ -125,6 +125,9 @@ const (
 
 // suggestRemedy is one sentence on how the job can need less.
 func suggestRemedy(r Reading) string {
+	if r.isHeldByPools() {
+		return strings.TrimSpace(join(r.suggestForPools(), r.remedy))
+	}
 	if r.remedy != "" {
 		return r.remedy
 	}
@@ -233,7 +236,7 @@ func adviseFull(r Reading) string {
 	case exceedsCard(r):
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
-	case scattered(r) && !r.mayLeak():
+	case scattered(r) && !r.mayLeak() && !r.isHeldByPools():
 		unused := unusedPart(r).InUnits() + " is reserved but unused because of fragmentation" + together(r)
 		return join("The card is full: "+full(r)+lastFree(r)+", and "+unused+".", r.suggestSetting(), suggestRemedy(r))
 	}
@@ -267,7 +270,7 @@ func scattered(r Reading) bool {
 
 // reuse is advice to use what is held already, where that would do.
 func reuse(r Reading) string {
-	if !scattered(r) || !r.mayExpand() || r.mayLeak() {
+	if !scattered(r) || !r.mayExpand() || r.mayLeak() || r.isHeldByPools() {
 		return ""
 	}
 	return "; " + unusedPart(r).InUnits() + " is reserved but unused, which " + r.expandableSetting() +

@@ -63,6 +63,8 @@ type Reading struct {
 	// Own is what the driver counts for this process: the allocator, the
 	// context and whatever else it holds. Most texts do not print it.
 	Own *proto.Bytes `json:"-"`
+	// InPools is what the private pools of CUDA graphs and MemPools hold, as a part of Allocated.
+	InPools *proto.Bytes `json:"-"`
 	// Where is what the program was doing, where a text without doubt says so.
 	Where Where `json:"-"`
 	// says is the advice that belongs to the program's own words; empty for what

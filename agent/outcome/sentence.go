@@ -37,6 +37,7 @@ var (
 	sAllowed   = lazyregexp.New(`(?:` + sizeText + `allowed|maxallowed:` + sizeText + `)`)
 	sOwn       = lazyregexp.New(`thisprocesshas` + sizeText + `memoryinuse`)
 	sProcess   = lazyregexp.New(`process[0-9]+has` + sizeText + `memoryinuse`)
+	sInPools   = lazyregexp.New(sizeText + `allocatedinprivatepools`)
 	sOther     = lazyregexp.New(`otherallocations:` + sizeText)
 	sMPS       = lazyregexp.New(`mpsbackendoutofmemory\([^)]{0,200}\)\.?$`)
 )
@@ -190,6 +191,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	s.Allocated, _ = find(sAllocated, text)
 	s.Allowed, _ = find(sAllowed, text)
 	s.Own, _ = find(sOwn, text)
+	s.InPools, _ = find(sInPools, text)
 	if other, _ := find(sOther, text); other != nil && s.Allocated != nil && !s.bogus {
 		s.says = "PyTorch reached its memory limit on this Mac{}. Tensors use " + s.Allocated.InUnits() + ", and Metal's other allocations for this process, such as cached graphs, use " +
 			other.InUnits() + ". Use a smaller batch; if the other allocations grow, call torch.mps.empty_cache() between steps and pad inputs to a few fixed shapes."
