@@ -1,9 +1,12 @@
 package runtable
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // remarks are the places of the columns in which scripts and people note how a run
@@ -37,6 +40,31 @@ func (r *rowReader) remarked(cells []string) (refusedRun, failed bool) {
 		}
 	}
 	return refusedRun, failed
+}
+
+// isFailureWithoutSize reports whether a row lacks its length or batch size because its run failed. Scripts often
+// write little but the error then.
+func (r *rowReader) isFailureWithoutSize(row Row, cells []string) bool {
+	_, hasBatches := r.of(batch)
+	lacksSize := (r.named.seqLen == 0 && blank(r.text[seqLen])) || (hasBatches && blank(r.text[batch]))
+	if !lacksSize {
+		return false
+	}
+
+	if row.LeftOut == WithNoPeak { // any remark then says why
+		return slices.ContainsFunc(r.remarksAt, func(at int) bool { return !blank(cells[at]) })
+	}
+	return row.LeftOut == OutOfCard || row.LeftOut == NotPassed
+}
+
+// noteSizeless names the lines of such runs.
+func noteSizeless(lines []int) []string {
+	if len(lines) == 0 {
+		return nil
+	}
+	places := lists.Map(lines, func(line int) string { return fmt.Sprintf("line %d", line) })
+	return []string{"left out: failed runs without a length or batch size (" + lists.JoinFirst(places, mostErrorCells) +
+		"); give them one if they ran out of memory, so that no answer promises that size"}
 }
 
 const failures = "fail failed error crash crashed timeout killed"

@@ -1,6 +1,9 @@
 package runtable
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestFailureInARemark: the peak of a run that broke off is not fitted as its need.
 func TestFailureInARemark(t *testing.T) {
@@ -42,6 +45,26 @@ func TestATableOfRunsThatDiedIsNotFitted(t *testing.T) {
 	for _, status := range []string{"studied", "measured", "stopped early", "no traceback"} {
 		if got := leftOut(status); got != "" {
 			t.Errorf("the only status, %s, is left out as %q", status, got)
+		}
+	}
+}
+
+func TestAFailedRunWithoutItsSizeIsLeftOut(t *testing.T) {
+	const passed = `{"seq_len":512,"batch":1,"peak_gb":2}` + "\n"
+	for text, isLeftOut := range map[string]bool{
+		passed + `{"batch":1,"error":"CUDA out of memory. Tried to allocate 6 GiB."}`: true,
+		passed + `{"seq_len":900,"error":"ValueError: too long"}`:                     true,
+		passed + `{"status":"failed","gpu":"L4"}`:                                     true,
+		passed + `{"seq_len":null,"batch":1,"peak_gb":30,"oom":true}`:                 true,
+		"seq_len,peak_gb\n512,2\n,OOM":                                                true,
+		"seq_len,peak_gb\n512,2\n,4":                                                  false,
+		"seq_len,peak_gb,status\n512,2,ok\nmany,4,failed":                             false,
+		"seq_len,peak_gb,status\n,4,failed":                                           false,
+	} {
+		table, err := Read([]byte(text), Options{})
+		isNoted := strings.Contains(strings.Join(table.Taken, "\n"), "failed runs without a length")
+		if (err == nil) != isLeftOut || isNoted != isLeftOut || (isLeftOut && len(table.SplitGroups()[0].Rows) != 1) {
+			t.Errorf("%q: %+v, %v", text, table, err)
 		}
 	}
 }

@@ -44,6 +44,7 @@ type Row struct {
 	cardSize      int64 // as the row states it, or 0
 	onSeveralGPUs bool
 	hadNoRetries  bool // the row says so
+	lacksSize     bool // it failed, and has no length or batch size
 }
 
 // Reason is the end of a sentence that begins with "runs".
@@ -146,6 +147,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	mixed := mixture{first: map[[3]int]seenRun{}}
 	unusedValues := newUnusedColumns(h)
 	var errorCells []string
+	var sizeless []int
 	otherTables, err := h.each(g, func(line int, cells []string, problem string) {
 		var row Row
 		if problem == "" {
@@ -153,6 +155,10 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 		}
 		if problem != "" {
 			bad.Add(line, "%s", problem)
+			return
+		}
+		if row.lacksSize {
+			sizeless = append(sizeless, line)
 			return
 		}
 		row.Line = line
@@ -163,6 +169,9 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	})
 	if err != nil {
 		return Table{}, err
+	}
+	if len(runs.Rows) == 0 && len(sizeless) > 0 {
+		bad.Add(sizeless[0], "this run failed and has no size, and there is no other run to fit")
 	}
 	if bad.Any() {
 		return Table{}, &Problems{bad}
@@ -178,7 +187,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	}
 	status, _ := h.of(outcome)
 	runs.Taken = slices.Concat(runs.Taken, r.statuses.resolve(status.name, runs.Rows),
-		noteErrorCells(errorCells), h.noteCommentedRuns(g), h.noteOtherTables(g, otherTables))
+		noteSizeless(sizeless), noteErrorCells(errorCells), h.noteCommentedRuns(g), h.noteOtherTables(g, otherTables))
 	if runs.Taken = append(runs.Taken, g.Notes...); mixed.note != "" {
 		runs.Taken = append(runs.Taken, mixed.note)
 	}

@@ -115,6 +115,10 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 	if p.Reserved > 0 && p.Allocated > p.Reserved+2*p.Rounding {
 		r.problem("%s allocated is more than %s reserved, which is impossible: are the columns swapped?", proto.Bytes(p.Allocated), proto.Bytes(p.Reserved))
 	}
+	if r.isFailureWithoutSize(row, cells) {
+		row.lacksSize = true
+		return row, ""
+	}
 	return row, strings.Join(r.problems, "; ")
 }
 
