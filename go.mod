@@ -36,6 +36,7 @@ require (
 	github.com/vbauerster/mpb/v8 v8.17.1
 	github.com/versity/versitygw v1.12.0
 	github.com/xuri/excelize/v2 v2.11.1
+	github.com/yuin/gopher-lua v1.1.2
 	go.uber.org/goleak v1.3.0
 	go.yaml.in/yaml/v4 v4.0.0
 	golang.org/x/net v0.65.0

@@ -69,7 +69,8 @@ end
 
 -- Calls visit with the settings of each line of a file of Slurm's, by lower-case key.
 local function read_conf(path, visit, state)
-	local text = read_file(path) or skip("%s cannot be read, so DefCpuPerGPU and DefMemPerGPU are unknown: tell your administrator", path)
+	local text = read_file(path)
+		or skip("%s cannot be read, so DefCpuPerGPU and DefMemPerGPU are unknown: tell your administrator", path)
 	for line in text:gsub("#[^\n]*", ""):gsub("\\[ \t\r]*\n", ""):gmatch("[^\n]+") do
 		local word, included = line:match("^%s*(%a+)%s+(%S+)")
 		if word and word:lower() == "include" then

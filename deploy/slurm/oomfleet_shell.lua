@@ -6,6 +6,7 @@
 --   extras       its other words: the targets of redirections, arithmetic, and a pattern of case
 --   writes_file  whether a redirection takes its output
 --   is_condition whether its status decides what runs next
+--   is_arithmetic whether it is (( ))
 --   is_marked    whether shell.MARK stands before it
 --   body         the statements in it, if it is a block such as ( ), if or for
 --   is_loop      whether that block repeats
@@ -32,6 +33,8 @@ local CLOSERS = {
 -- These stay in the first statement of their block, so that its other words are not taken for a command.
 local HEADERS = common.set_of("case for select")
 local FILLERS = common.set_of("then else elif do ! time")
+-- These go on with a block or end it.
+local KEYWORDS = common.set_of("then else elif fi do done esac }")
 local CONDITIONS = common.set_of("if elif while until")
 
 -- A caller may put this before a statement, to know it again.
@@ -49,12 +52,20 @@ local DOCUMENT = { special = "[\\`$]", ends = "^$", escapes = "[\\`$]", is_quote
 local Reader = {}
 Reader.__index = Reader
 
-local function new_reader(text, depth)
-	local reader = { text = text .. "\n", at = 1, statement_start = 0, depth = depth, documents = {} }
+-- outer is the reader whose text holds this one, as it does a here-document, or nil.
+local function new_reader(text, outer)
+	local reader = { text = text .. "\n", at = 1, statement_start = 0, documents = {}, outer = outer }
+	reader.depth = outer and outer.depth + 1 or 0
+	if reader.depth > MAX_DEPTH then
+		outer:fail()
+	end
 	return setmetatable(reader, Reader)
 end
 
 function Reader:fail()
+	if self.outer then
+		self.outer:fail()
+	end
 	local _, line_ends = self.text:sub(1, self.statement_start):gsub("\n", "")
 	common.skip("the plugin cannot read the script near line %d: check its quotes and brackets", line_ends + 1)
 end
@@ -92,11 +103,48 @@ function Reader:descend(method, ...)
 	return result
 end
 
+-- Returns where each opening bracket of a text is closed. To search from each one would take quadratic time.
+local function pair_brackets(text)
+	local closings = {}
+	local open = {}
+	local at = text:find("[()]")
+	while at do
+		if text:sub(at, at) == "(" then
+			open[#open + 1] = at
+		elseif #open > 0 then
+			closings[table.remove(open)] = at
+		end
+		at = text:find("[()]", at + 1)
+	end
+	return closings
+end
+
 -- Moves past (( )), but not past two subshells that open at once.
 function Reader:take_arithmetic()
-	local whole = self:sees("%(%(") and self:sees("%b()")
-	local is_arithmetic = whole and whole:find("^%(%b()%)$")
-	return is_arithmetic and self:take("%b()")
+	if not self:sees("%(%(") then
+		return nil
+	end
+	self.closings = self.closings or pair_brackets(self.text)
+	local last = self.closings[self.at]
+	return last and self.closings[self.at + 1] == last - 1 and self:take("%b()")
+end
+
+-- Adds to body the statements that the expansions among some parts run. Returns it, or nil if it is empty.
+local function collect_bodies(parts, body)
+	for _, part in ipairs(parts) do
+		for _, statement in ipairs(part.body or {}) do
+			body[#body + 1] = statement
+		end
+		if part.operand then
+			collect_bodies(part.operand.parts, body)
+		end
+	end
+	return body[1] and body
+end
+
+-- Returns the part for the text of (( )).
+function Reader:read_formula(source)
+	return { body = collect_bodies(new_reader(source, self):read_parts({}, DOCUMENT), {}) }
 end
 
 function Reader:read_braces()
@@ -106,15 +154,30 @@ function Reader:read_braces()
 	local is_simple = part.operator or self:sees("}")
 	part.operand = { parts = self:read_parts({}, OPERAND) }
 	self:expect("}")
-	return is_simple and part or {}
+	return is_simple and part or { body = collect_bodies(part.operand.parts, {}) }
+end
+
+-- Returns the statements of $( ) or <( ). The here-documents of the line around them begin only after that line.
+function Reader:read_substitution()
+	local waiting = self.documents
+	self.documents = {}
+	local body = self:descend(self.read_list, ")")
+	for _, document in ipairs(self.documents) do
+		waiting[#waiting + 1] = document
+	end
+	self.documents = waiting
+	return body
 end
 
 -- Returns the part for what follows a dollar sign.
 function Reader:read_dollar(mode)
-	if self:take_arithmetic() or self:take("[%d@*#?$!-]") then
+	local formula = self:take_arithmetic()
+	if formula then
+		return self:read_formula(formula)
+	elseif self:take("[%d@*#?$!-]") then
 		return {}
 	elseif self:take("%(") then
-		return { body = self:descend(self.read_list, ")") }
+		return { body = self:read_substitution() }
 	elseif self:take("{") then
 		return self:descend(self.read_braces)
 	elseif not mode.is_quoted and self:take("'") then
@@ -128,13 +191,14 @@ function Reader:read_dollar(mode)
 	return name and { name = name } or { text = "$" }
 end
 
-function Reader:read_backquotes()
+function Reader:read_backquotes(mode)
 	local first = self.at
 	while not self:take("`") do
 		local _ = self:take("\\.") or self:expect("[^\\`]+")
 	end
-	local inner = self.text:sub(first, self.at - 2):gsub("\\([\\`$])", "%1")
-	return { body = new_reader(inner, self.depth + 1):read_list() }
+	local escapes = mode == QUOTED and QUOTED.escapes or DOCUMENT.escapes
+	local inner = self.text:sub(first, self.at - 2):gsub("\\(" .. escapes .. ")", "%1")
+	return { body = new_reader(inner, self):read_list() }
 end
 
 -- Returns the part for what starts with a special character, which has been taken.
@@ -142,7 +206,7 @@ function Reader:read_special(letter, mode)
 	if letter == "$" then
 		return self:read_dollar(mode)
 	elseif letter == "`" then
-		return self:read_backquotes()
+		return self:read_backquotes(mode)
 	elseif letter == "'" then
 		return { text = self:expect("[^']*'"):sub(1, -2) }
 	elseif self:take("\n") then
@@ -188,12 +252,11 @@ end
 
 function Reader:read_word()
 	local word = { first = self.at, parts = {} }
-	if self:take("[<>]%(") then
-		word.parts[1] = { source = "<(...)", body = self:descend(self.read_list, ")") }
-	end
 	self:read_parts(word.parts, PLAIN)
-	while self:sees("%(") and self.text:find("^[=@!+*?]", self.at - 1) do
-		if self.text:find("^=", self.at - 1) then
+	while self:sees("[<>]%(") or (self:sees("%(") and self.text:find("^[=@!+*?]", self.at - 1)) do
+		if self:take("[<>]%(") then
+			word.parts[#word.parts + 1] = { source = "<(...)", body = self:read_substitution() }
+		elseif self.text:find("^=", self.at - 1) then
 			self:take("%(")
 			word.parts[#word.parts + 1] = { elements = self:descend(self.read_elements) }
 		else
@@ -215,7 +278,9 @@ function Reader:read_documents()
 		document.first = self.at
 		document.last = self.at - 1
 		local line = self:take("[^\n]*\n")
-		while line and line:match(document.line_pattern) ~= document.delimiter do
+		local is_continued = false
+		while line and (is_continued or line:match(document.line_pattern) ~= document.delimiter) do
+			is_continued = document.is_expanded and line:gsub("\\\\", ""):sub(-2) == "\\\n"
 			document.last = self.at - 1
 			line = self:take("[^\n]*\n")
 		end
@@ -223,7 +288,7 @@ function Reader:read_documents()
 		document.source = text
 		document.parts = { { text = text } }
 		if document.is_expanded then
-			document.parts = new_reader(text, self.depth + 1):read_parts({}, DOCUMENT)
+			document.parts = new_reader(text, self):read_parts({}, DOCUMENT)
 		end
 	end
 	self.documents = {}
@@ -231,6 +296,9 @@ end
 
 -- Reads a redirection if one comes next, and reports whether it did.
 function Reader:read_redirection(statement)
+	if self:sees("{[%a_][%w_]*}[<>][^(]") then
+		self:take("%b{}") -- the variable that gets the file's number
+	end
 	local operator = not self:sees("[<>]%(") and (self:take("%d*[<>][<>&|]*") or self:take("&>>?"))
 	if not operator then
 		return false
@@ -260,7 +328,7 @@ end
 function Reader:read_arithmetic(statement)
 	local source = self:take_arithmetic()
 	if source then
-		table.insert(statement.extras, { source = source })
+		table.insert(statement.extras, { source = source, parts = { self:read_formula(source) } })
 		statement.last = self.at - 1
 	end
 	return source
@@ -280,11 +348,29 @@ function Reader:read_block(statement, keyword)
 	statement.body = self:descend(self.read_list, closer, HEADERS[keyword])
 end
 
+-- Reports whether a keyword may follow the words so far without a semicolon, as in "for a do" and "[[ a ]] then".
+function Reader:is_complete(statement)
+	local words = statement.words
+	local first = words[1] and words[1].source
+	if first == "for" or first == "select" then
+		return #words + #statement.extras == 2
+	elseif first == "[[" then
+		self.is_in_test = true -- && and || divide a test into several statements
+	end
+	local ends_test = self.is_in_test and first and words[#words].source == "]]"
+	if ends_test then
+		self.is_in_test = false
+	end
+	return ends_test or (not first and statement.is_arithmetic)
+end
+
 -- Reads words and redirections up to the operator that ends a statement.
 function Reader:read_command(statement)
 	while true do
 		while self:take("[ \t\r\f\v]+") or self:take("\\\n") do end
-		if self:read_arithmetic(statement) or self:read_redirection(statement) then
+		if self:is_complete(statement) and KEYWORDS[self:sees_keyword()] then
+			return
+		elseif self:read_arithmetic(statement) or self:read_redirection(statement) then
 			statement.last = self.at - 1
 		elseif self:take("%([ \t]*%)") then
 			statement.words = {} -- it was the name of a function, whose body comes next
@@ -309,7 +395,11 @@ function Reader:read_statement(is_header)
 	local keyword = self:sees_keyword()
 	if CLOSERS[keyword] and not is_header then
 		self:read_block(statement, keyword)
-	elseif not self:read_arithmetic(statement) and self:sees("%(") then
+	elseif keyword == "coproc" then
+		self:fail() -- it would run in the background, without a &
+	elseif self:read_arithmetic(statement) then
+		statement.is_arithmetic = true
+	elseif self:sees("%(") then
 		self:read_block(statement, "(")
 	end
 	self:read_command(statement)
@@ -326,6 +416,9 @@ function Reader:skip_to_statement()
 			self:read_documents()
 		elseif FILLERS[self:sees_keyword()] then
 			local keyword = self:take("[%l!]+")
+			if keyword == "time" and self:sees("[ \t]+%-p%s") then
+				self:take("[ \t]+%-p")
+			end
 			local ends_condition = keyword == "then" or keyword == "do"
 			self.is_in_condition = CONDITIONS[keyword] or (self.is_in_condition and not ends_condition)
 		elseif self:take("function[ \t]+[^%s({]+") then
@@ -363,7 +456,7 @@ end
 
 -- Returns the statements of a script. It refuses the job if it cannot read them.
 function shell.parse(text)
-	return new_reader(text, 0):read_list()
+	return new_reader(text):read_list()
 end
 
 return shell
