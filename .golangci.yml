@@ -40,6 +40,7 @@ linters:
             - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/formulas/envelope}/*.go"
             - "${base-path}/coordinator/{internal/advice,internal/jobs/growth,internal/inventory,tools}/**"
             - "${base-path}/internal/{answers,memory,job/memorymodel,job/reach,job/recording}/**"
+            - "${base-path}/cmd/internal/tools/joblog/**"
             - "${base-path}/internal/tools/{lengthfile,memprofile,runtable,timeline}/**"
             - "!$test"
           deny:
@@ -137,7 +138,7 @@ linters:
       - {linters: [forbidigo], path: '_test\.go$|test/|^cmd/internal/check/|/(fleetsim|fleetbench)/', text: 'context\.|fmt\.Print|a pure package'}
       - {linters: [forbidigo], path: ^cmd/(fleetctl|oomfleet-s3)/, text: 'context\.'}
       - linters: [forbidigo]
-        path-except: ^(proto|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|tools|internal/(advice|formulas/envelope|jobs/growth|inventory))|internal/(answers|memory|job/(memorymodel|reach|recording)|tools/(lengthfile|memprofile|runtable|timeline)))/
+        path-except: ^(proto|matrix|storage/registry|agent/outcome|cmd/internal/tools/joblog|coordinator/(plan|quota|rollout/diff|tools|internal/(advice|formulas/envelope|jobs/growth|inventory))|internal/(answers|memory|job/(memorymodel|reach|recording)|tools/(lengthfile|memprofile|runtable|timeline)))/
         text: a pure package
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 

@@ -116,7 +116,8 @@ func (r *reader) ruleNumbers(n *yaml.Node, name string, axis int, scope *ruleSco
 		holds := scope.parseCondition(at)
 		selected := lists.Keep(scope.axes.values[axis], func(e entry) bool { return holds(float64(e.number)) })
 		if len(selected) == 0 {
-			r.fail(at, "%s: %q selects no value, since the axis has %s", name, at.Value, values(scope.axes.values[axis]))
+			r.fail(at, "%s: %q selects no value, since the axis has %s", name, at.Value,
+				values(scope.axes.values[axis]))
 		}
 		for _, e := range selected {
 			if !isTaken[e.text] {
@@ -151,7 +152,8 @@ func (r *reader) selectParams(p parameter, item *yaml.Node) (choices []choice, i
 	}
 	if isCondition && len(choices) == 0 {
 		const shown = 8
-		r.fail(item, "%s: %q selects no value, since the axis has %s", p.place, item.Value, lists.JoinFirst(have, shown))
+		r.fail(item, "%s: %q selects no value, since the axis has %s", p.place, item.Value,
+			lists.JoinFirst(have, shown))
 	}
 	return choices, isCondition
 }

@@ -182,12 +182,12 @@ var hubKernelError = lazyregexp.New(`(?:^|Error: )Version [0-9]+ of '[^']+' is n
 
 // classifyFault judges a text about the machine or a setting by whose it is.
 func (run Run) classifyFault(raw string) (proto.Outcome, string) {
-	f, text := fold(raw), telling(raw)
+	f, text := Fold(raw), telling(raw)
 	conf := run.allocConf()
 	switch {
-	case f.has(badOptions...) && conf != "":
+	case f.Has(badOptions...) && conf != "":
 		return proto.OutcomeBadCell, fmt.Sprintf("the library rejects %q: %s", conf, text)
-	case asks(conf, "expandable_segments", "true") && f.has(expandableFaults...):
+	case asks(conf, "expandable_segments", "true") && f.Has(expandableFaults...):
 		return proto.OutcomeUnsupported, "expandable_segments does not work on this platform: " + text
 	}
 	return proto.OutcomeAgentFault, "the GPU, its driver or its set-up is broken: " + text
@@ -195,7 +195,7 @@ func (run Run) classifyFault(raw string) (proto.Outcome, string) {
 
 // expandableFaults is how platforms without virtual memory management (WSL2,
 // vGPU, MIG) refuse expandable segments.
-var expandableFaults = append([]string{"cudadrivererror:", "operationnotsupported"}, softFaults...)
+var expandableFaults = append([]string{"cudadrivererror:", "operationnotsupported"}, SoftFaults...)
 
 // read reads what the run said: its error, the chain of errors that led to it,
 // and, where it reported none, what it wrote to stderr. A quiet run's stderr
@@ -207,7 +207,7 @@ func (run Run) read() (Reading, string) {
 		texts = []string{e.StderrTail}
 	}
 	for _, text := range texts {
-		if r := Read(text); r.refused() {
+		if r := Read(text); r.IsRefused() {
 			return r, text
 		}
 	}
@@ -223,7 +223,7 @@ func (run Run) error() string {
 // telling is the line of a text that says what happened, or else its beginning.
 func telling(text string) string {
 	for line := range strings.Lines(text) {
-		if Read(line).refused() {
+		if Read(line).IsRefused() {
 			return excerpt(line)
 		}
 	}

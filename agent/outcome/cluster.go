@@ -15,15 +15,16 @@ var (
 	rayUsage = lazyregexp.New(`(?:was|isused\()([0-9.]+)(?:gb)?/([0-9.]+)gb`)
 )
 
-func readRayKill(f folded) (Reading, bool) {
-	if !f.has("memorypressure", "lowonmemory", "rayoutofmemoryerror", "memoryusagethreshold") || !rayKill().MatchString(f.compact) {
+func readRayKill(f Folded) (Reading, bool) {
+	if !f.Has("memorypressure", "lowonmemory", "rayoutofmemoryerror", "memoryusagethreshold") ||
+		!rayKill().MatchString(f.Compact) {
 		return Reading{}, false
 	}
 	says := "Ray ended the worker because the host's RAM was nearly full"
-	if m := rayUsage().FindStringSubmatch(f.compact); m != nil {
+	if m := rayUsage().FindStringSubmatch(f.Compact); m != nil {
 		says += " (" + m[1] + " of " + m[2] + " GB in use)"
 	}
-	return Reading{Kind: KindHostOOMKill, says: says + "; this is not about GPU memory. " +
+	return Reading{Kind: KindHostOOMKill, Says: says + "; this is not about GPU memory. " +
 		"Give the node more RAM, run fewer tasks on it at once (raise num_cpus for each), or offload less to the CPU."}, true
 }
 
@@ -35,18 +36,19 @@ var (
 )
 
 // readFullVolume reads the eviction of a pod whose emptyDir in RAM outgrew its limit.
-func readFullVolume(f folded) (Reading, bool) {
-	if !f.has("usageofemptydirvolume") {
+func readFullVolume(f Folded) (Reading, bool) {
+	if !f.Has("usageofemptydirvolume") {
 		return Reading{}, false
 	}
-	m := fullVolume().FindStringSubmatch(f.compact)
-	if m == nil || !isVolumeInMemory(m[1], f.compact) {
+	m := fullVolume().FindStringSubmatch(f.Compact)
+	if m == nil || !isVolumeInMemory(m[1], f.Compact) {
 		return Reading{}, false
 	}
-	r := Reading{Kind: KindHostOOMKill, says: "Kubernetes evicted the pod because its shared memory (volume " + m[1] + ") went over its limit{}; " +
+	r := Reading{Kind: KindHostOOMKill, Says: "Kubernetes evicted the pod because its shared memory (volume " + m[1] +
+		") went over its limit{}; " +
 		"this is host RAM, not GPU memory. Raise the volume's sizeLimit and the pod's memory limit with it, or use fewer loader workers."}
 	if m[2] != "" {
-		r.Allowed, _ = parseSize(m[2], m[3])
+		r.Allowed, _ = ParseSize(m[2], m[3])
 	}
 	return r, true
 }

@@ -30,7 +30,7 @@ func (run Run) hadRoomForCap() bool {
 	if run.Task.Cell.QuotaKind != proto.QuotaAllocator || run.Task.Quota == 0 || free == nil {
 		return false
 	}
-	return *free-run.Evidence.NeighbourMoved >= run.Task.Quota+cmp.Or(run.outside(), maxContext)
+	return *free-run.Evidence.NeighbourMoved >= run.Task.Quota+cmp.Or(run.outside(), MaxContext)
 }
 
 // mayBeRefusedForOthers reports whether other processes can have caused a refusal.

@@ -8,5 +8,8 @@
 // byte; an out-of-memory is a result, and only evidence of a refused
 // allocation makes one; a run that was disturbed teaches nothing.
 //
+// Much of the reading is exported only for package joblog, which reads whole logs for
+// `fleetctl doctor` and gives advice. The fleet needs only Classify and Run.
+//
 // Start reading at Read for texts and at Classify for runs.
 package outcome

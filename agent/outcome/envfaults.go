@@ -13,13 +13,13 @@ const (
 
 // What is wrong with a driver, and what to do. Each follows a colon.
 const (
-	upgradedDriverAdvice = "NVIDIA's libraries and the loaded kernel module have different versions, " +
+	UpgradedDriverAdvice = "NVIDIA's libraries and the loaded kernel module have different versions, " +
 		"usually because the driver was upgraded while the node was running. Reboot the node, or stop all that " +
 		"uses the GPU and reload the kernel module. In a container, also check that its image brings no driver."
-	oldDriverAdvice = "the driver is too old for this build's CUDA, or missing. " +
+	OldDriverAdvice = "the driver is too old for this build's CUDA, or missing. " +
 		"If torch.version.cuda is higher than the CUDA version that nvidia-smi shows, upgrade the driver " +
 		"or install a build of torch for an older CUDA. " + torchbuild.CardRule
-	failedNVMLAdvice = "NVML, the driver's management library, did not start. The usual cause is a driver that " +
+	FailedNVMLAdvice = "NVML, the driver's management library, did not start. The usual cause is a driver that " +
 		"was upgraded while the node was running: if nvidia-smi reports a version mismatch, reboot the node, " +
 		"and otherwise check that the job's libnvidia-ml.so.1 belongs to the loaded driver."
 )
@@ -27,43 +27,45 @@ const (
 // How NVML and CUDA fail after an upgrade has replaced the libraries of a running driver. CUDA often works where only
 // NVML complains.
 var (
-	nvmlMismatchWords = []string{
+	NVMLMismatchWords = []string{
 		"driver/libraryversionmismatch", "nvmlerror_librmversionmismatch", "nvml_error_lib_rm_version_mismatch",
 		"nvrm:apimismatch",
 	}
-	cudaMismatchWords = []string{
+	CUDAMismatchWords = []string{
 		"doesnotmatchdsoversion", "unsupporteddisplaydriver/cudadrivercombination",
 		"system_driver_mismatch", "systemdrivermismatch", "forwardcompatibilitywasattempted",
 	}
 )
 
 var upgradedDriver = wording{
-	words: slices.Concat(nvmlMismatchWords, cudaMismatchWords),
+	words: slices.Concat(NVMLMismatchWords, CUDAMismatchWords),
 	kind:  KindEnvFault,
-	says:  notMemory + upgradedDriverAdvice + mayFallBack,
+	says:  notMemory + UpgradedDriverAdvice + mayFallBack,
 }
 
-// oldDriver is how CUDA fails under a driver from before its own release.
+// OldDriverWords are how CUDA fails under a driver from before its own release.
+var OldDriverWords = []string{"driveronyoursystemistooold", "driverversionisinsufficient"}
+
 var oldDriver = wording{
-	words: []string{"driveronyoursystemistooold", "driverversionisinsufficient"},
+	words: OldDriverWords,
 	kind:  KindEnvFault,
-	says:  notMemory + oldDriverAdvice + mayFallBack,
+	says:  notMemory + OldDriverAdvice + mayFallBack,
 }
 
 // failedNVML is how torch fails where it needs NVML, as for expandable segments, and cannot start it.
 var failedNVML = wording{
 	words: []string{"nvmlinit_v2_()internalassertfailed", "nvmlinit_v2_internalassertfailed"},
 	kind:  KindEnvFault,
-	says:  notMemory + failedNVMLAdvice,
+	says:  notMemory + FailedNVMLAdvice,
 }
 
 // readEnvFault explains the faults of a setting or a driver that have a remedy. kind is what the text's words say.
-func readEnvFault(f folded, kind string) (Reading, bool) {
+func readEnvFault(f Folded, kind string) (Reading, bool) {
 	if kind != KindEnvFault {
 		return Reading{}, false
 	}
-	if f.has(badOptions...) {
-		return Reading{Kind: KindEnvFault, says: notMemory + refusedOption}, true
+	if f.Has(badOptions...) {
+		return Reading{Kind: KindEnvFault, Says: notMemory + refusedOption}, true
 	}
-	return readWording(f, []wording{upgradedDriver, oldDriver, failedNVML})
+	return ReadWording(f, []wording{upgradedDriver, oldDriver, failedNVML})
 }

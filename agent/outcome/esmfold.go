@@ -15,13 +15,14 @@ var esmFoldFailure = lazyregexp.New(`failed\(cudaoutofmemory\)(?:topredictbatcho
 // shortProtein is the length below which activations take less than 300 MiB.
 const shortProtein = 128
 
-// skippedProteins counts the sequences that esm-fold left out.
-type skippedProteins struct {
+// SkippedProteins counts the sequences that esm-fold left out.
+type SkippedProteins struct {
 	inBatches, alone int
 	shortest         int // of those that failed alone
 }
 
-func (s *skippedProteins) count(compact string) {
+// Count adds the failures in a compact text.
+func (s *SkippedProteins) Count(compact string) {
 	for _, m := range esmFoldFailure().FindAllStringSubmatch(compact, -1) {
 		n, _ := strconv.Atoi(m[1] + m[2]) // seven digits at most
 		if m[1] != "" {
@@ -32,14 +33,17 @@ func (s *skippedProteins) count(compact string) {
 	}
 }
 
-func (s skippedProteins) total() int { return s.inBatches + s.alone }
+// Total returns how many sequences were left out.
+func (s SkippedProteins) Total() int { return s.inBatches + s.alone }
 
-func (s skippedProteins) reading() Reading {
+// Reading returns the advice for them.
+func (s SkippedProteins) Reading() Reading {
 	noun := "sequences"
-	if s.total() == 1 {
+	if s.Total() == 1 {
 		noun = "sequence"
 	}
-	says := fmt.Sprintf("esm-fold ran out of GPU memory and wrote no structure for %d %s, even if it exited with 0.", s.total(), noun)
+	says := fmt.Sprintf("esm-fold ran out of GPU memory and wrote no structure for %d %s, even if it exited with 0.",
+		s.Total(), noun)
 	if s.inBatches > 0 {
 		says += fmt.Sprintf(" %d failed in batches: lower --max-tokens-per-batch (0 folds one sequence at a time).", s.inBatches)
 	}
@@ -48,16 +52,16 @@ func (s skippedProteins) reading() Reading {
 	} else if s.alone > 0 {
 		says += fmt.Sprintf(" Single sequences failed from length %d: rerun them with --chunk-size 64, and if that fails too, use a larger card or split them into shorter domains.", s.shortest)
 	}
-	return Reading{Kind: KindNoSize, Where: InESMFold, says: says}
+	return Reading{Kind: KindNoSize, Where: InESMFold, Says: says}
 }
 
-func readESMFold(f folded) (Reading, bool) {
-	var s skippedProteins
-	if f.has(esmFoldWords) {
-		s.count(f.compact)
+func readESMFold(f Folded) (Reading, bool) {
+	var s SkippedProteins
+	if f.Has(esmFoldWords) {
+		s.Count(f.Compact)
 	}
-	if s.total() == 0 {
+	if s.Total() == 0 {
 		return Reading{}, false
 	}
-	return s.reading(), true
+	return s.Reading(), true
 }

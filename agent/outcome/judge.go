@@ -12,9 +12,9 @@ const (
 	// it". Sums of printed numbers are off by several roundings (5.4 MB each
 	// for GiB), and the allocator asks for whole segments of 2 or 20 MiB.
 	slack = 64 * proto.MiB
-	// maxContext is more than any context with its libraries was seen to take
+	// MaxContext is more than any context with its libraries was seen to take
 	// (1.7 GiB): memory beyond it that nobody is named for is someone else's.
-	maxContext = 2 * proto.GiB
+	MaxContext = 2 * proto.GiB
 )
 
 // kind judges a sentence by its numbers.
@@ -28,7 +28,7 @@ func (s sentence) kind() string {
 		return KindEnvFault
 	case s.Allocated != nil && s.Total != nil && (*s.Allocated > *s.Total || orZero(s.Reserved) > *s.Total+slack):
 		return KindHostSpill
-	case s.hadRoom(s.unusableFree()):
+	case s.HadRoom(s.UnusableFree()):
 		return KindFreeExceedsTried
 	case s.Allocated == nil, s.mayBeOwnCache():
 		return KindTruncated
@@ -40,14 +40,14 @@ func (s sentence) kind() string {
 	return KindOOM
 }
 
-// hadRoom reports whether the request and some spare memory surely fitted into the free memory.
+// HadRoom reports whether the request and some spare memory surely fitted into the free memory.
 // Sizes are printed with two decimals, so one in GiB may be off by 5 MiB.
-func (r Reading) hadRoom(spare proto.Bytes) bool {
+func (r Reading) HadRoom(spare proto.Bytes) bool {
 	printingError := func(size proto.Bytes) proto.Bytes {
 		if size < proto.GiB {
 			return 0
 		}
-		return rounding
+		return Rounding
 	}
 	return r.Free != nil && r.Tried != nil && *r.Free-printingError(*r.Free) >= *r.Tried+printingError(*r.Tried)+spare
 }
@@ -56,7 +56,7 @@ func (r Reading) hadRoom(spare proto.Bytes) bool {
 // had room, and when the sum reaches it; only a sum well under it, on a card
 // without room, is the fault of others.
 func (s sentence) cappedKind() string {
-	if s.Free == nil || s.hadRoom(s.unusableFree()) {
+	if s.Free == nil || s.HadRoom(s.UnusableFree()) {
 		return KindAtCap
 	}
 	if s.leastReserved()+orZero(s.Tried)+slack >= *s.Allowed {
@@ -100,15 +100,15 @@ func (s sentence) findSelf() int {
 	for i, held := range s.processes {
 		listed += held
 		// The only process may hold less, if vLLM has put a pool to sleep.
-		if (held+2*rounding >= reserved || len(s.processes) == 1) && (self < 0 || held < s.processes[self]) {
+		if (held+2*Rounding >= reserved || len(s.processes) == 1) && (self < 0 || held < s.processes[self]) {
 			self = i
 		}
 	}
 	if reserved == 0 || self < 0 {
 		return -1
 	}
-	mustBeListed := s.Total != nil && s.Free != nil && *s.Total-*s.Free-listed < reserved+leastContext
-	if held := s.processes[self]; mustBeListed || held >= reserved && held <= reserved+maxContext {
+	mustBeListed := s.Total != nil && s.Free != nil && *s.Total-*s.Free-listed < reserved+LeastContext
+	if held := s.processes[self]; mustBeListed || held >= reserved && held <= reserved+MaxContext {
 		return self
 	}
 	return -1
@@ -146,5 +146,5 @@ func (s sentence) unaccounted() bool {
 		held += p
 	}
 	missing := *s.Total - held
-	return missing > *s.Total/2 && missing > maxContext
+	return missing > *s.Total/2 && missing > MaxContext
 }

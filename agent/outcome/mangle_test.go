@@ -1,7 +1,6 @@
 package outcome
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -125,9 +124,6 @@ func FuzzRead(f *testing.F) {
 		if r.Reserved != nil && (*r.Reserved < 0 || *r.Reserved >= 2*noSize) { // a sum of two
 			t.Errorf("%q: %s", text, show(r))
 		}
-		if advice := Advise(r); !slices.Contains(kinds, r.Kind) || advice == "" || len(advice) > 8000+4*len(text) {
-			t.Errorf("%q: kind %q", text, r.Kind)
-		}
 	})
 }
 
@@ -141,7 +137,7 @@ func TestParseSize(t *testing.T) {
 		{"17.79", "g", 19101867049}, {"2", "b", 2}, {"1073741823.99", "gib", 1152921504596109558}, {"1073741824.00", "gib", -1},
 		{"17179869184.00", "gib", -1}, {strings.Repeat("9", 40), "bytes", -1},
 	} {
-		got, huge := parseSize(c.digits, c.unit)
+		got, huge := ParseSize(c.digits, c.unit)
 		if huge != (c.want < 0) || (got == nil) != huge || got != nil && *got != c.want {
 			t.Errorf("%s %s: %v, huge %v; want %d", c.digits, c.unit, got, huge, c.want)
 		}

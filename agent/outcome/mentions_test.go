@@ -17,9 +17,9 @@ func TestManySentencesTakeTheTextsLength(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			looked := func(lines int) int {
-				m, found, from := mentions{text: strings.Repeat(line, lines)}, 0, 0
+				m, found, from := Mentions{Text: strings.Repeat(line, lines)}, 0, 0
 				for {
-					start, end := m.next(from)
+					start, end := m.Next(from)
 					if start < 0 {
 						break
 					}

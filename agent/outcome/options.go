@@ -25,18 +25,18 @@ var unknownOption = lazyregexp.New(`(?i)(?:Unrecognized ?CachingAllocator ?optio
 	`([a-z_0-9-]{1,64})(?:(=)([0-9]+(?:\.[0-9]+)?|true|false|native|cudamallocasync)?)?`)
 
 // readUnknownOption explains why torch does not know an option of its allocator.
-func readUnknownOption(f folded) (Reading, bool) {
-	if !f.has(badOptions...) {
+func readUnknownOption(f Folded) (Reading, bool) {
+	if !f.Has(badOptions...) {
 		return Reading{}, false
 	}
 	// Only a line shows where the name ends, but the compact text also has a message that was wrapped.
-	for _, text := range append(slices.Clone(f.lines), f.compact) {
+	for _, text := range append(slices.Clone(f.lines), f.Compact) {
 		match := unknownOption().FindStringSubmatch(text)
 		if match == nil {
 			continue
 		}
 		if advice := adviseUnknownOption(match[1], match[2] != "", match[3]); advice != "" {
-			return Reading{Kind: KindEnvFault, says: advice}, true
+			return Reading{Kind: KindEnvFault, Says: advice}, true
 		}
 	}
 	return Reading{}, false

@@ -34,61 +34,63 @@ var (
 
 // readAsync reads the table of backend cudaMallocAsync. It keeps no account of
 // what the driver's pool reserves.
-func readAsync(f folded) (Reading, bool) {
-	if !f.has("wouldexceedallowedmemory") {
+func readAsync(f Folded) (Reading, bool) {
+	if !f.Has("wouldexceedallowedmemory") {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindAsyncBackend}
-	r.Allocated, _ = find(aAllocated, f.compact)
-	r.Tried, _ = find(aRequested, f.compact)
-	r.Total, _ = find(aLimit, f.compact)
-	r.Free, _ = find(aFree, f.compact)
-	r.Allowed, _ = find(aAllowed, f.compact)
+	r.Allocated, _ = find(aAllocated, f.Compact)
+	r.Tried, _ = find(aRequested, f.Compact)
+	r.Total, _ = find(aLimit, f.Compact)
+	r.Free, _ = find(aFree, f.Compact)
+	r.Allowed, _ = find(aAllowed, f.Compact)
 	return r, true
 }
 
-func readNCCL(f folded) (Reading, bool) {
-	if f.has("failedtocudahostalloc") && !f.has("failedtocudacalloc", "failedtocudamalloc") {
+func readNCCL(f Folded) (Reading, bool) {
+	if f.Has("failedtocudahostalloc") && !f.Has("failedtocudacalloc", "failedtocudamalloc") {
 		return Reading{}, false // pinned memory, which is the host's
 	}
-	calloc := f.has("ncclwarnfailedtocuda") && !f.has("cudafailure")
-	if !calloc && (!f.has("cudafailure") || !nFailure().MatchString(f.compact)) {
+	calloc := f.Has("ncclwarnfailedtocuda") && !f.Has("cudafailure")
+	if !calloc && (!f.Has("cudafailure") || !nFailure().MatchString(f.Compact)) {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindNCCL}
-	r.Tried, _ = find(nTried, f.compact)
+	r.Tried, _ = find(nTried, f.Compact)
 	return r, true
 }
 
-func readXLA(f folded) (Reading, bool) {
-	exhausted := f.has("resource_exhausted", "resourceexhausted:", "xlaruntimeerror", "jaxruntimeerror")
-	if !exhausted || f.has("oomwhenallocatingtensor") {
+func readXLA(f Folded) (Reading, bool) {
+	exhausted := f.Has("resource_exhausted", "resourceexhausted:", "xlaruntimeerror", "jaxruntimeerror")
+	if !exhausted || f.Has("oomwhenallocatingtensor") {
 		return Reading{}, false
 	}
-	if m := xTried().FindStringSubmatchIndex(f.compact); m != nil {
-		r := Reading{Kind: KindXLA}.tried(f.compact, m)
-		r.Free, _ = find(xFree, f.compact)
+	if m := xTried().FindStringSubmatchIndex(f.Compact); m != nil {
+		r := Reading{Kind: KindXLA}.tried(f.Compact, m)
+		r.Free, _ = find(xFree, f.Compact)
 		return r, true
 	}
-	if f.has("outofmemoryallocating", "outofmemorywhiletrying", "ranoutofmemoryinmemoryspace",
+	if f.Has("outofmemoryallocating", "outofmemorywhiletrying", "ranoutofmemoryinmemoryspace",
 		"resource_exhausted:outofmemory", "resourceexhausted:outofmemory", "resource_exhausted:failedtoallocate") {
 		return Reading{Kind: KindXLA}, true
 	}
 	return Reading{}, false
 }
 
-func readTF(f folded) (Reading, bool) {
-	if f.has("host_bfc)ranout", "cpu_bfc)ranout", "byallocatorcpu", "byallocatormklcpu") && !tDevice().MatchString(f.compact) {
+func readTF(f Folded) (Reading, bool) {
+	if f.Has("host_bfc)ranout", "cpu_bfc)ranout", "byallocatorcpu", "byallocatormklcpu") &&
+		!tDevice().MatchString(f.Compact) {
 		return Reading{}, false
 	}
-	bfc := f.has("_bfc)ranoutofmemory", "ranoutofmemorytryingtoallocate", "bfcarena", "bfc_arena")
-	device := f.has("fromdevice:cuda_error_out_of_memory", "fromdevice:cudaerror")
-	if !bfc && !device && !f.has("oomwhenallocatingtensor", "resourceexhaustederror:failedtoallocatememory", "failedtoallocatememory[op:") {
+	bfc := f.Has("_bfc)ranoutofmemory", "ranoutofmemorytryingtoallocate", "bfcarena", "bfc_arena")
+	device := f.Has("fromdevice:cuda_error_out_of_memory", "fromdevice:cudaerror")
+	if !bfc && !device && !f.Has("oomwhenallocatingtensor", "resourceexhaustederror:failedtoallocatememory",
+		"failedtoallocatememory[op:") {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindTF}
-	if m := tTried().FindStringSubmatchIndex(f.compact); m != nil && m[2] >= 0 {
-		r = r.tried(f.compact, m)
+	if m := tTried().FindStringSubmatchIndex(f.Compact); m != nil && m[2] >= 0 {
+		r = r.tried(f.Compact, m)
 	}
 	return r, true
 }
@@ -105,7 +107,7 @@ func (r Reading) tried(text string, m []int) Reading {
 	if m[4] >= 0 {
 		unit = text[m[4]:m[5]]
 	}
-	if r.Tried, huge = parseSize(text[m[2]:m[3]], unit); huge {
+	if r.Tried, huge = ParseSize(text[m[2]:m[3]], unit); huge {
 		r.Kind = KindBogus
 	}
 	return r
@@ -113,21 +115,21 @@ func (r Reading) tried(text string, m []int) Reading {
 
 // readRejected reads the words of PyTorch 2.12 for a request that it refuses
 // without trying, because of a cap in the allocator's own settings.
-func readRejected(f folded) (Reading, bool) {
-	if !f.has("preemptivelyrejected") || !f.has("outofmemory") {
+func readRejected(f Folded) (Reading, bool) {
+	if !f.Has("preemptivelyrejected") || !f.Has("outofmemory") {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindAtCap}
-	r.Tried, _ = find(rRequested, f.compact)
+	r.Tried, _ = find(rRequested, f.Compact)
 	return r, true
 }
 
 // readOther reads the sentences of CuPy and PaddlePaddle.
-func readOther(f folded) (Reading, bool) {
-	if !f.has("outofmemoryallocating") && !f.has("outofmemoryerrorongpu") {
+func readOther(f Folded) (Reading, bool) {
+	if !f.Has("outofmemoryallocating") && !f.Has("outofmemoryerrorongpu") {
 		return Reading{}, false
 	}
-	text := strings.ReplaceAll(f.compact, ",", "")
+	text := strings.ReplaceAll(f.Compact, ",", "")
 	r := Reading{Kind: KindOOM}
 	if r.Tried, _ = find(oTried, text); r.Tried == nil {
 		return Reading{}, false
@@ -140,16 +142,17 @@ func readOther(f folded) (Reading, bool) {
 	return r, true
 }
 
-// readHostAllocation reads refusals of the host's memory that name a size.
-func readHostAllocation(f folded) (Reading, bool) {
-	host := f.has("defaultcpuallocator", "notenoughmemory:youtried", "can'tallocatememory:youtried", "can’tallocatememory:youtried",
-		"onhost:cuda_error_out_of_memory") || f.has("unabletoallocate") && f.has("foranarray", "arraymemoryerror")
+// ReadHostAllocation reads refusals of the host's memory that name a size.
+func ReadHostAllocation(f Folded) (Reading, bool) {
+	host := f.Has("defaultcpuallocator", "notenoughmemory:youtried", "can'tallocatememory:youtried",
+		"can’tallocatememory:youtried",
+		"onhost:cuda_error_out_of_memory") || f.Has("unabletoallocate") && f.Has("foranarray", "arraymemoryerror")
 	if !host {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindHostOOM}
 	var huge bool
-	if r.Tried, huge = find(hostTried, f.compact); huge {
+	if r.Tried, huge = find(hostTried, f.Compact); huge {
 		r.Kind = KindBogus
 	}
 	return r, true
@@ -160,11 +163,11 @@ const window, farWindow = 48, 160
 
 // deviceOOM reports whether the text says that a device ran out of memory. A
 // mention in advice, a question or a handler's code is not an event.
-func deviceOOM(f folded) bool {
-	if f.has(noSizeWords...) {
+func deviceOOM(f Folded) bool {
+	if f.Has(noSizeWords...) {
 		return true
 	}
-	for before, after := range findMentions(f.compact, "outofmemory", maxMentions) {
+	for before, after := range FindMentions(f.Compact, "outofmemory", maxMentions) {
 		near, far := before[max(0, len(before)-window):], before[max(0, len(before)-farWindow):]
 		if questioned(after) || hedge().MatchString(near) || strings.HasPrefix(after, "error:outofresource") || strings.HasPrefix(after, "happened.#retracted") {
 			continue

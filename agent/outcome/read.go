@@ -13,21 +13,21 @@ import (
 // refused allocation with sizes, other allocators, an out-of-memory without
 // sizes, a broken machine, an error that may hide one, the host.
 func Read(text string) Reading {
-	f := fold(text)
+	f := Fold(text)
 	r := readFolded(text, f)
-	r.vendor, r.noExpandable = findVendor(f), f.has(softFaults...)
-	r.isDistributed = hasAny(bothEnds(text), distributedWords)
+	r.Vendor, r.NoExpandable = FindVendor(f), f.Has(SoftFaults...)
+	r.IsDistributed = hasAny(bothEnds(text), DistributedWords)
 	return r
 }
 
-func readFolded(text string, f folded) Reading {
+func readFolded(text string, f Folded) Reading {
 	if s, ok := findSentence(f); ok {
 		return s.reading()
 	}
-	r, rank := readOthers(f)
+	r, rank := ReadOthers(f)
 	if rank == 0 {
 		for line := range strings.Lines(bothEnds(text)) {
-			if complains(line) {
+			if Complains(line) {
 				return Reading{Kind: KindUnrecognised}
 			}
 		}
@@ -38,15 +38,16 @@ func readFolded(text string, f folded) Reading {
 // Ranks order what may be read in parts of one text that is too long to be
 // looked at as a whole: the higher is the better evidence, 0 is none.
 const (
-	rankSentence   = 100
+	RankSentence   = 100
 	rankAllocators = 50
 	rankWarning    = 3
 )
 
-// readOthers reads a text without a sentence of PyTorch's allocator.
-func readOthers(f folded) (r Reading, rank int) {
-	for i, reader := range []func(folded) (Reading, bool){
-		readESMFold, readFailedStart, readRejected, readAsync, readNCCL, readXLA, readTF, readOther, readDeviceWording, readHostWording, readHostAllocation,
+// ReadOthers reads a text without a sentence of PyTorch's allocator.
+func ReadOthers(f Folded) (r Reading, rank int) {
+	for i, reader := range []func(Folded) (Reading, bool){
+		readESMFold, readFailedStart, readRejected, readAsync, readNCCL, readXLA, readTF, readOther, readDeviceWording,
+		ReadHostWording, ReadHostAllocation,
 		readUnknownOption,
 	} {
 		if r, ok := reader(f); ok {
@@ -66,25 +67,27 @@ func readOthers(f folded) (r Reading, rank int) {
 }
 
 // wordsKind is the kind of a text in which no number counts, and its rank.
-func wordsKind(f folded) (kind string, rank int) {
+func wordsKind(f Folded) (kind string, rank int) {
 	switch {
-	case f.has(killWords...), oomKilled(f):
+	case f.Has(killWords...), oomKilled(f):
 		return KindHostOOMKill, 11
-	case deviceOOM(f), refusedByAsyncBackend(f), f.has("gotanoom,unloading"):
+	case deviceOOM(f), refusedByAsyncBackend(f), f.Has("gotanoom,unloading"):
 		return KindNoSize, 10
-	case f.has(signalWords...) && !f.has(otherEnds...):
+	case f.Has(signalWords...) && !f.Has(OtherEnds...):
 		return KindHostOOMKill, 9
-	case f.has(badOptions...):
+	case f.Has(badOptions...):
 		return KindEnvFault, 8
-	case (f.has(maybeWords...) || failedInCompiledCode(f)) && !hardFault(f), f.has("internalassertfailedat") && maybeAssert().MatchString(f.compact):
+	case (f.Has(maybeWords...) || failedInCompiledCode(f)) && !hardFault(f),
+		f.Has("internalassertfailedat") && maybeAssert().MatchString(f.Compact):
 		return KindMaybe, 7
 	case hardFault(f):
 		return KindEnvFault, 6
-	case f.has(hostWords...) || f.has("memoryerror") && (memoryError().MatchString(f.compact) || slices.Contains(f.lines, "MemoryError")):
+	case f.Has(hostWords...) ||
+		f.Has("memoryerror") && (memoryError().MatchString(f.Compact) || slices.Contains(f.lines, "MemoryError")):
 		return KindHostOOM, 5
-	case killed(f) && !f.has(otherEnds...):
+	case killed(f) && !f.Has(OtherEnds...):
 		return KindHostOOMKill, 4
-	case f.has(softFaults...):
+	case f.Has(SoftFaults...):
 		return KindEnvFault, 2
 	case unknownRefusal(f):
 		return KindUnrecognised, 1
@@ -93,7 +96,8 @@ func wordsKind(f folded) (kind string, rank int) {
 }
 
 // killed reports whether a line says so in the shell's words, or a code does.
-func killed(f folded) bool {
-	isKillLine := func(line string) bool { return strings.Contains(line, "Killed") && killLine().MatchString(line) }
-	return slices.ContainsFunc(f.lines, isKillLine) || f.has("137", "247", "-9") && killCode().MatchString(f.compact) || f.has("sigkill")
+func killed(f Folded) bool {
+	isKillLine := func(line string) bool { return strings.Contains(line, "Killed") && KillLine().MatchString(line) }
+	return slices.ContainsFunc(f.lines, isKillLine) || f.Has("137", "247", "-9") && killCode().MatchString(f.Compact) ||
+		f.Has("sigkill")
 }

@@ -67,40 +67,40 @@ type Reading struct {
 	InPools *proto.Bytes `json:"-"`
 	// Where is what the program was doing, where a text without doubt says so.
 	Where Where `json:"-"`
-	// says is the advice that belongs to the program's own words; empty for what
+	// Says is the advice that belongs to the program's own words; empty for what
 	// the kind alone explains.
-	says string
-	// remedy replaces the usual advice on how to need less, for a program with settings of its own.
-	remedy string
-	// warning is set for words that programs mostly live through.
-	warning bool
-	// noExpandable is set if PyTorch has warned that it cannot use expandable segments.
-	noExpandable bool
-	// cutAtDevice is set if the allocator's sentence ends where the GPU's number should be.
-	cutAtDevice bool
-	vendor      vendor
-	// torch are the releases that write such a message.
-	torch releases
-	// peers are the other processes on the card that hold most of the rest.
-	peers equalProcesses
+	Says string `json:"-"`
+	// Remedy replaces the usual advice on how to need less, for a program with settings of its own.
+	Remedy string `json:"-"`
+	// IsWarning is set for words that programs mostly live through.
+	IsWarning bool `json:"-"`
+	// NoExpandable is set if PyTorch has warned that it cannot use expandable segments.
+	NoExpandable bool `json:"-"`
+	// CutAtDevice is set if the allocator's sentence ends where the GPU's number should be.
+	CutAtDevice bool   `json:"-"`
+	Vendor      Vendor `json:"-"`
+	// Torch are the releases that write such a message.
+	Torch releases `json:"-"`
+	// Peers are the other processes on the card that hold most of the rest.
+	Peers equalProcesses `json:"-"`
 	// These are set if the lines around the error show it.
-	isOnWindows, isAfterManySteps, isDistributed, isLaterRankOnGPU0 bool
+	IsOnWindows, IsAfterManySteps, IsDistributed, IsLaterRankOnGPU0 bool `json:"-"`
 }
 
 // IsUnclear reports whether the text leaves open if the program failed for lack of memory.
 func (r Reading) IsUnclear() bool {
-	return r.Kind == KindMaybe || r.Kind == KindUnrecognised || r.warning
+	return r.Kind == KindMaybe || r.Kind == KindUnrecognised || r.IsWarning
 }
 
-// refused reports whether the text is evidence of anything: a refusal, a fault or
+// IsRefused reports whether the text is evidence of anything: a refusal, a fault or
 // a kill. An error in unknown words is none, nor is a warning.
-func (r Reading) refused() bool {
-	return r.Kind != KindNotOOM && r.Kind != KindUnrecognised && !r.warning
+func (r Reading) IsRefused() bool {
+	return r.Kind != KindNotOOM && r.Kind != KindUnrecognised && !r.IsWarning
 }
 
-// failedInErrorMessage reports whether PyTorch failed while it wrote its out-of-memory message.
-func (r Reading) failedInErrorMessage() bool {
-	return r.Where == inErrorMessage || r.Where == withoutNVML
+// FailedInErrorMessage reports whether PyTorch failed while it wrote its out-of-memory message.
+func (r Reading) FailedInErrorMessage() bool {
+	return r.Where == InErrorMessage || r.Where == WithoutNVML
 }
 
 // Where is a place in a program that explains a refusal.
@@ -125,8 +125,16 @@ const (
 	InCompiledCode Where = "compiled code"
 	// InAsyncBackend: the cudaMallocAsync backend refused, and named no sizes.
 	InAsyncBackend Where = "async backend"
-	// inErrorMessage: PyTorch failed while it listed the card's processes for its out-of-memory message.
-	inErrorMessage Where = "error message"
-	// withoutNVML: the same, because NVML did not start at all.
-	withoutNVML Where = "error message without NVML"
+	// InErrorMessage: PyTorch failed while it listed the card's processes for its out-of-memory message.
+	InErrorMessage Where = "error message"
+	// WithoutNVML: the same, because NVML did not start at all.
+	WithoutNVML Where = "error message without NVML"
 )
+
+// UnusedPart is what the allocator reserved and no tensor uses.
+func UnusedPart(r Reading) *proto.Bytes {
+	if r.Reserved == nil || r.Allocated == nil {
+		return nil
+	}
+	return new(*r.Reserved - *r.Allocated)
+}

@@ -11,7 +11,7 @@ import (
 // classifyRefusal judges an out-of-memory, in an undisturbed run, by the quota
 // that the run was under.
 func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
-	if r.Kind == KindOOM && r.says != "" { // another allocator's, whose numbers say nothing of PyTorch's
+	if r.Kind == KindOOM && r.Says != "" { // another allocator's, whose numbers say nothing of PyTorch's
 		r.Kind = KindNoSize
 	}
 	switch r.Kind {
@@ -48,7 +48,7 @@ func (run Run) classifyCaught() (proto.Outcome, string) {
 	const why = "the command caught an out-of-memory error, and may have skipped work"
 	e, quota := run.Evidence, run.Task.Quota
 	free := e.Meters.DeviceFreeBefore
-	cardRefuses := quota == 0 || run.Task.Cell.QuotaKind != proto.QuotaDevice && free != nil && *free < quota+maxContext
+	cardRefuses := quota == 0 || run.Task.Cell.QuotaKind != proto.QuotaDevice && free != nil && *free < quota+MaxContext
 	switch {
 	case run.hadRoomForCap():
 		return proto.OutcomeOOMQuota, why
@@ -112,7 +112,7 @@ func (run Run) underAllocatorQuota(r Reading) (proto.Outcome, string) {
 func (run Run) underProcessQuota(r Reading) (proto.Outcome, string) {
 	shared := r.Kind == KindOtherTenant || run.shared(r)
 	full := r.Free != nil && r.Tried != nil && *r.Free < *r.Tried
-	if shared && full && run.wellUnder(r, maxContext) {
+	if shared && full && run.wellUnder(r, MaxContext) {
 		return proto.OutcomeCrowded, "other processes filled the GPU before the quota was reached: " + run.numbers(r)
 	}
 	return proto.OutcomeOOMDevice, "the driver reported out of memory at the quota: " + run.numbers(r)

@@ -16,8 +16,8 @@ const (
 	pageTableShare = 512
 )
 
-// unusableFree is how much of the reported free memory a request may be unable to get.
+// UnusableFree is how much of the reported free memory a request may be unable to get.
 // A quota that close to the card's size would not be worth looking for either.
-func (r Reading) unusableFree() proto.Bytes {
+func (r Reading) UnusableFree() proto.Bytes {
 	return allocatorPage + driverReserve + orZero(r.Total)/pageTableShare
 }

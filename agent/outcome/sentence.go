@@ -22,9 +22,9 @@ type sentence struct {
 // repeats them without end says nothing new.
 const maxMentions = 1024
 
-// maxSentence is how much compact text after its beginning belongs to a
+// MaxSentence is how much compact text after its beginning belongs to a
 // sentence; lists of processes make it long.
-const maxSentence = 16 << 10
+const MaxSentence = 16 << 10
 
 // Compact text: no white space, lower case.
 var (
@@ -64,21 +64,21 @@ func (s *sentence) readShortened(text string) {
 	if s.Free == nil {
 		s.Free, _ = find(shortFree, text)
 	}
-	s.cutAtDevice = s.Total == nil && s.Free == nil && cutAtDevice().MatchString(text)
+	s.CutAtDevice = s.Total == nil && s.Free == nil && cutAtDevice().MatchString(text)
 }
 
 // findSentence returns the text's sentence: the first that names the card's
 // total, as later ones are often the aftermath, else the first.
-func findSentence(f folded) (sentence, bool) {
+func findSentence(f Folded) (sentence, bool) {
 	var first sentence
 	found := false
-	sought, from := mentions{text: f.compact}, 0
+	sought, from := Mentions{Text: f.Compact}, 0
 	for range maxMentions {
-		start, end := sought.next(from)
+		start, end := sought.Next(from)
 		if start < 0 {
 			break
 		}
-		s, ok := parseSentence(f.compact[:start], f.compact[start:end])
+		s, ok := parseSentence(f.Compact[:start], f.Compact[start:end])
 		if ok && s.Total != nil {
 			return s, true
 		}
@@ -90,25 +90,36 @@ func findSentence(f folded) (sentence, bool) {
 	return first, found
 }
 
+// ReadSentence reads the text of one of the Mentions; before is what leads to it. It returns false if nothing there
+// says that the device's memory was refused.
+func ReadSentence(before, text string) (Reading, bool) {
+	s, ok := parseSentence(before, text)
+	if !ok {
+		return Reading{}, false
+	}
+	return s.reading(), true
+}
+
 // reading is what the sentence says, judged.
 func (s sentence) reading() Reading {
 	s.Kind = s.kind()
-	s.peers = s.findEqualProcesses()
+	s.Peers = s.findEqualProcesses()
 	if self := s.findSelf(); self >= 0 {
 		s.Own = &s.processes[self]
 	}
 	if s.Kind == KindEnvFault {
-		s.says = "By default, Intel GPUs allow no single block of 4 GiB or more, however much memory is free{}. Set UR_L0_ENABLE_RELAXED_ALLOCATION_LIMITS=1, or make the largest tensor smaller."
+		s.Says = "By default, Intel GPUs allow no single block of 4 GiB or more, however much memory is free{}. Set " +
+			"UR_L0_ENABLE_RELAXED_ALLOCATION_LIMITS=1, or make the largest tensor smaller."
 	}
 	return s.Reading
 }
 
-// mentions finds the beginnings of a text's sentences one after the other. It
+// Mentions finds the beginnings of a text's sentences one after the other. It
 // keeps where the next of each word is, so that a text is gone through once,
 // however many there are: a log of cut sentences names one word on every line
 // and the other nowhere.
-type mentions struct {
-	text         string
+type Mentions struct {
+	Text         string
 	tried, total mention
 }
 
@@ -135,13 +146,13 @@ func (m *mention) after(text, word string, at int) int {
 	return m.found
 }
 
-// next finds the first beginning of a sentence at or behind a place, -1 for
+// Next finds the first beginning of a sentence at or behind a place, -1 for
 // none, and where it ends at the latest. A text may have lost its beginning ("GPU 0
 // has a total capacity of"). Places only grow.
-func (m *mentions) next(from int) (start, end int) {
+func (m *Mentions) Next(from int) (start, end int) {
 	const tried, total = "triedtoallocate", "totalcapac"
-	start = m.tried.after(m.text, tried, from)
-	headless := m.total.after(m.text, total, from)
+	start = m.tried.after(m.Text, tried, from)
+	headless := m.total.after(m.Text, total, from)
 	switch {
 	case start < 0 && headless < 0:
 		return -1, -1
@@ -151,12 +162,12 @@ func (m *mentions) next(from int) (start, end int) {
 	default:
 		end = start + len(tried)
 	}
-	if next := m.tried.after(m.text, tried, end); next >= 0 {
+	if next := m.tried.after(m.Text, tried, end); next >= 0 {
 		end = next
 	} else {
-		end = len(m.text)
+		end = len(m.Text)
 	}
-	return start, min(end, start+maxSentence)
+	return start, min(end, start+MaxSentence)
 }
 
 // parseSentence reads one sentence; before is the text that leads to it. It is
@@ -164,9 +175,9 @@ func (m *mentions) next(from int) (start, end int) {
 func parseSentence(before, text string) (s sentence, ok bool) {
 	frames := lastTraceback(before)
 	if s.Where = whereSentence(frames); s.Where == "" {
-		s.remedy = serverRemedy(frames)
+		s.Remedy = serverRemedy(frames)
 	}
-	s.isOnWindows = windowsPath().MatchString(frames)
+	s.IsOnWindows = windowsPath().MatchString(frames)
 	before = before[max(0, len(before)-240):]
 	if strings.HasSuffix(before, "you") { // "you tried to allocate": the host's allocator
 		return s, false
@@ -178,9 +189,9 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	}
 	s.xpu = strings.HasSuffix(before, "xpuoutofmemory.") || strings.Contains(before, "cannotallocatememoryblockwithsizelargerthan")
 	if !s.xpu { // Intel's extension kept the old wording
-		s.torch = findReleases(before, text)
+		s.Torch = findReleases(before, text)
 	} else if oldForm().MatchString(text) {
-		s.torch.newest = sinceExpandableOnIntel - 1
+		s.Torch.newest = sinceExpandableOnIntel - 1
 	}
 	var huge bool
 	s.Tried, huge = find(sTried, text)
@@ -193,7 +204,8 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	s.Own, _ = find(sOwn, text)
 	s.InPools, _ = find(sInPools, text)
 	if other, _ := find(sOther, text); other != nil && s.Allocated != nil && !s.bogus {
-		s.says = "PyTorch reached its memory limit on this Mac{}. Tensors use " + s.Allocated.InUnits() + ", and Metal's other allocations for this process, such as cached graphs, use " +
+		s.Says = "PyTorch reached its memory limit on this Mac{}. Tensors use " + s.Allocated.InUnits() +
+			", and Metal's other allocations for this process, such as cached graphs, use " +
 			other.InUnits() + ". Use a smaller batch; if the other allocations grow, call torch.mps.empty_cache() between steps and pad inputs to a few fixed shapes."
 	}
 	if s.Reserved, _ = find(sReserved, text); s.Reserved == nil {
@@ -201,7 +213,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 		s.Reserved = sum(s.Allocated, unused)
 	}
 	for _, m := range sProcess().FindAllStringSubmatch(text, 1024) {
-		if held, _ := parseSize(m[1], m[2]); held != nil {
+		if held, _ := ParseSize(m[1], m[2]); held != nil {
 			s.processes = append(s.processes, *held)
 		}
 	}
@@ -214,7 +226,7 @@ func find(re lazyregexp.Regexp, text string) (size *proto.Bytes, huge bool) {
 	m := re().FindStringSubmatch(text)
 	for i := 1; i+1 < len(m); i += 2 {
 		if m[i] != "" {
-			return parseSize(m[i], m[i+1])
+			return ParseSize(m[i], m[i+1])
 		}
 	}
 	return nil, false

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// wrapperWordings are what programs say after they have caught PyTorch's error. Their settings
+// WrapperWordings are what programs say after they have caught PyTorch's error. Their settings
 // are the remedy, also where the log has PyTorch's error as well.
-var wrapperWordings = []wording{
+var WrapperWordings = []wording{
 	{words: []string{"outofmemoryoccurredwhenwarmingup"}, kind: KindNoSize,
 		says: "vLLM's warm-up did not fit beside its weights and cache. Lower max_num_seqs, or lower gpu_memory_utilization so that the cache leaves more room."},
 	{words: []string{"failedtoloadmodel-notenoughgpumemory"}, kind: KindNoSize,
@@ -18,18 +18,6 @@ var wrapperWordings = []wording{
 		says: "text-generation-inference ran out of memory during warm-up. Lower --max-batch-prefill-tokens and --max-input-length, or use a larger card."},
 	{words: []string{"noexecutablebatchsizefound"}, kind: KindNoSize,
 		says: "accelerate reduced the batch size to zero: even one sample did not fit. Use shorter samples or a smaller model."},
-}
-
-// adoptWrappersRemedy gives PyTorch's error the advice of a program that caught it.
-func (s *logScan) adoptWrappersRemedy() {
-	text, starts := s.linesFrom(s.log.Line - nearby)
-	if s.rank != rankSentence || len(starts) == 0 || starts[0].line > s.log.Line {
-		return
-	}
-	// Several processes may print their tracebacks between the two errors.
-	if wrapper, ok := readWording(folded{compact: text[:min(len(text), 8*maxTraceback)]}, wrapperWordings); ok {
-		s.log.Reading.remedy = wrapper.says
-	}
 }
 
 // serverRemedy is the advice for a traceback through a server that fills the card with its cache.
@@ -50,12 +38,14 @@ const vgpuShare = 8
 // explainMissingMemory corrects a reading that blames other processes for no more memory
 // than a context or a vGPU's driver takes.
 func (r Reading) explainMissingMemory() Reading {
-	if r.Kind != KindOtherTenant || r.Free == nil || orZero(r.Total) == 0 || *r.Total-*r.Free > max(maxContext, *r.Total/vgpuShare) {
+	if r.Kind != KindOtherTenant || r.Free == nil || orZero(r.Total) == 0 ||
+		*r.Total-*r.Free > max(MaxContext, *r.Total/vgpuShare) {
 		return r
 	}
 	r.Kind = KindOOM
-	r.says = fmt.Sprintf("%s The driver may hold the rest, as it does on a vGPU; nvidia-smi shows whether a process does. "+
-		"Lower gpu_memory_utilization to %.2f or less.", vllmClaims, float64(*r.Free/max(1, *r.Total/100))/100)
+	r.Says = fmt.Sprintf("%s The driver may hold the rest, as it does on a vGPU; nvidia-smi shows whether a process "+
+		"does. Lower gpu_memory_utilization to %.2f or less.",
+		vllmClaims, float64(*r.Free/max(1, *r.Total/100))/100)
 	return r
 }
 

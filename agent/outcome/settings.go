@@ -73,7 +73,7 @@ func (run Run) ineffective() string {
 			return fmt.Sprintf("setting had no effect: the cell asks for %s:%s, the allocator ran with %s = %s", check.option, want, check.setting, excerpt(got))
 		}
 	}
-	if asks(conf, "expandable_segments", "true") && fold(e.StderrTail).has(softFaults...) {
+	if asks(conf, "expandable_segments", "true") && Fold(e.StderrTail).Has(SoftFaults...) {
 		return "setting had no effect: expandable_segments is not supported on this platform, as the library warns"
 	}
 	return ""

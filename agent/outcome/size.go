@@ -22,9 +22,9 @@ const (
 // fell below zero (2^64 bytes print as 17179869184.00 GiB).
 const noSize = proto.Bytes(1) << 60
 
-// parseSize converts a printed size exactly: decimals times unit, rounded to
+// ParseSize converts a printed size exactly: decimals times unit, rounded to
 // the nearest byte, ties up. It reports huge, with nil, for what is no size.
-func parseSize(digits, unit string) (size *proto.Bytes, huge bool) {
+func ParseSize(digits, unit string) (size *proto.Bytes, huge bool) {
 	if whole, fraction, _ := strings.Cut(digits, "."); len(whole) > 30 || len(fraction) > 30 {
 		return nil, true
 	}
@@ -53,3 +53,6 @@ func sum(a, b *proto.Bytes) *proto.Bytes {
 
 // orZero is the size, or 0 where it is not known.
 func orZero(size *proto.Bytes) proto.Bytes { return *cmp.Or(size, new(proto.Bytes)) }
+
+// Rounding is the most by which a size printed as GiB is off.
+const Rounding = proto.GiB / 200

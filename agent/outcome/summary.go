@@ -11,18 +11,19 @@ var (
 
 // readSummary reads the first table that counts an out-of-memory. That proves no
 // failure: the count includes errors that cuDNN or the script handled.
-func readSummary(f folded) (Reading, bool) {
-	m := summaryOOMs().FindStringSubmatchIndex(f.compact)
+func readSummary(f Folded) (Reading, bool) {
+	m := summaryOOMs().FindStringSubmatchIndex(f.Compact)
 	if m == nil {
 		return Reading{}, false
 	}
-	r := Reading{Kind: KindMaybe, says: "PyTorch's memory summary counts out-of-memory errors (" + f.compact[m[2]:m[3]] + "), including any that were caught. "}
-	r.Allocated, _ = find(summaryAllocated, f.compact[m[1]:])
-	r.Reserved, _ = find(summaryReserved, f.compact[m[1]:])
-	if unused := orZero(unusedPart(r)); unused > orZero(r.Reserved)/4 {
-		r.says += unused.InUnits() + " is reserved but unused, which may be fragmentation: try " +
-			r.expandableSetting() + ". "
+	r := Reading{Kind: KindMaybe, Says: "PyTorch's memory summary counts out-of-memory errors (" +
+		f.Compact[m[2]:m[3]] + "), including any that were caught. "}
+	r.Allocated, _ = find(summaryAllocated, f.Compact[m[1]:])
+	r.Reserved, _ = find(summaryReserved, f.Compact[m[1]:])
+	if unused := orZero(UnusedPart(r)); unused > orZero(r.Reserved)/4 {
+		r.Says += unused.InUnits() + " is reserved but unused, which may be fragmentation: try " +
+			r.ExpandableSetting() + ". "
 	}
-	r.says += "For the failed request, run doctor on the error message itself."
+	r.Says += "For the failed request, run doctor on the error message itself."
 	return r, true
 }

@@ -14,19 +14,19 @@ import (
 // feed a whole log, and the error is where the run began to fail or ended.
 const maxText = 1 << 20
 
-// folded is a text made comparable.
-type folded struct {
-	// compact is the text in lower case without white space, control bytes and
+// Folded is a text made comparable.
+type Folded struct {
+	// Compact is the text in lower case without white space, control bytes and
 	// line prefixes, so that a line wrap inside a word or a number is no wrap.
-	compact string
-	// lines are the lines without their prefixes, in their own case.
+	Compact string
+	// Lines are the lines without their prefixes, in their own case.
 	lines []string
 	// grams speeds up searches in compact; it may be nil.
 	grams *gramFilter
 }
 
 var (
-	ansiEscape = lazyregexp.New(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
+	ANSIEscape = lazyregexp.New(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
 	// escapes are the line breaks of a text that lies inside a JSON string.
 	escapes = strings.NewReplacer(`\r\n`, "\n", `\n`, "\n", `\r`, "\n", `\t`, "\t", `\"`, `"`)
 )
@@ -96,53 +96,55 @@ func bothEnds(text string) string {
 	return text
 }
 
-func fold(text string) folded {
-	var f folding
-	f.add(bothEnds(text), false)
-	return f.folded()
+// Fold makes a text comparable. Of a very long one it takes the two ends.
+func Fold(text string) Folded {
+	var f Folding
+	f.Add(bothEnds(text), false)
+	return f.Folded()
 }
 
-// folding is a text on its way to being comparable.
-type folding struct {
-	compact []byte
-	lines   []string
+// Folding is a text on its way to being comparable.
+type Folding struct {
+	Compact []byte
+	Lines   []string
 }
 
-func (f *folding) folded() folded {
-	compact := string(f.compact)
-	return folded{compact, f.lines, newGramFilter(compact)}
+// Folded returns what has been added so far.
+func (f *Folding) Folded() Folded {
+	compact := string(f.Compact)
+	return Folded{compact, f.Lines, newGramFilter(compact)}
 }
 
-// add folds more text. A continued text begins in the middle of a line, where
+// Add folds more text. A continued text begins in the middle of a line, where
 // nothing is a prefix.
-func (f *folding) add(text string, continued bool) {
+func (f *Folding) Add(text string, continued bool) {
 	// Bytes of zero first: they are a lost device index, or every second byte
 	// of a log in UTF-16.
 	text = strings.ReplaceAll(text, "\x00", "")
 	if strings.Contains(text, "\x1b") {
-		text = ansiEscape().ReplaceAllString(text, "")
+		text = ANSIEscape().ReplaceAllString(text, "")
 	}
 	if strings.Contains(text, `\`) {
 		text = escapes.Replace(text)
 	}
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
-		if isHarmless(line) {
+		if IsHarmless(line) {
 			continued = false
 			continue
 		}
 		if !continued {
 			line = trimPrefixes(line)
-			f.lines = append(f.lines, line)
+			f.Lines = append(f.Lines, line)
 		}
 		continued = false
 		for _, r := range normalizeSizes(line) {
 			switch {
 			case r >= 'A' && r <= 'Z':
-				f.compact = append(f.compact, byte(r-'A'+'a'))
+				f.Compact = append(f.Compact, byte(r-'A'+'a'))
 			case r > ' ' && r <= '~':
-				f.compact = append(f.compact, byte(r))
+				f.Compact = append(f.Compact, byte(r))
 			case r >= utf8.RuneSelf && printed(r):
-				f.compact = utf8.AppendRune(f.compact, unicode.ToLower(r))
+				f.Compact = utf8.AppendRune(f.Compact, unicode.ToLower(r))
 			}
 		}
 	}
@@ -166,14 +168,16 @@ func printed(r rune) bool {
 	return r != unicode.ReplacementChar && unicode.IsGraphic(r) && !unicode.IsSpace(r)
 }
 
-// has reports whether the text holds any of these, each in lower case and
+// Has reports whether the text holds any of these, each in lower case and
 // without white space.
-func (f folded) has(words ...string) bool {
-	return slices.ContainsFunc(words, func(w string) bool { return f.grams.mayContain(w) && strings.Contains(f.compact, w) })
+func (f Folded) Has(words ...string) bool {
+	return slices.ContainsFunc(words, func(w string) bool {
+		return f.grams.mayContain(w) && strings.Contains(f.Compact, w)
+	})
 }
 
-// findMentions yields the text before and after each of the first mentions of a word.
-func findMentions(text, word string, mentions int) iter.Seq2[string, string] {
+// FindMentions yields the text before and after each of the first mentions of a word.
+func FindMentions(text, word string, mentions int) iter.Seq2[string, string] {
 	return func(yield func(before, after string) bool) {
 		for n, after := 0, text; n < mentions; n++ {
 			var found bool
@@ -183,3 +187,18 @@ func findMentions(text, word string, mentions int) iter.Seq2[string, string] {
 		}
 	}
 }
+
+func hasAny(text string, words []string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
+}
+
+// maxSign is how much of a line is looked at.
+const maxSign = 400
+
+// harmlessWords mark a notice that its library has dealt with: cuDNN, under TensorFlow,
+// JAX or PyTorch, picks another algorithm. Such a line is not read, so that it hides no
+// real error.
+var harmlessWords = []string{"indicates that this is not a failure", "Warning: Plan failed with"}
+
+// IsHarmless reports whether a line is such a notice.
+func IsHarmless(line string) bool { return hasAny(line, harmlessWords) }

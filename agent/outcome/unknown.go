@@ -8,8 +8,8 @@ import (
 
 // unknownRefusal reports whether an error speaks of memory in words that no other
 // reader knows. To say that nothing was refused would send people away from it.
-func unknownRefusal(f folded) bool {
-	for before, after := range findMentions(f.compact, "memory", maxMentions) {
+func unknownRefusal(f Folded) bool {
+	for before, after := range FindMentions(f.Compact, "memory", maxMentions) {
 		before, after = before[max(0, len(before)-72):], after[:min(len(after), 48)]
 		if otherSense().MatchString(after) || questioned(after) || hedge().MatchString(strings.TrimSuffix(strings.TrimSuffix(before, "outof"), "out-of-")) {
 			continue
@@ -34,11 +34,11 @@ var (
 	goesOn = lazyregexp.New(`^(?:budget|error)`)
 )
 
-// complains reports whether one line tells of a failure and names memory, in any
+// Complains reports whether one line tells of a failure and names memory, in any
 // order and by any of its names. It takes the line as it was written: "OOM" and
 // "RAM" are words only where the spaces are still there.
-func complains(line string) bool {
-	if isHarmless(line) {
+func Complains(line string) bool {
+	if IsHarmless(line) {
 		return false
 	}
 	line = strings.ReplaceAll(line[:min(len(line), 2*maxSign)], "\x00", "")
@@ -49,7 +49,7 @@ func complains(line string) bool {
 	if !hasAny(low, failureWords) || !hasAny(low, memoryWords) {
 		return false
 	}
-	low = strings.ToLower(ansiEscape().ReplaceAllString(line, ""))
+	low = strings.ToLower(ANSIEscape().ReplaceAllString(line, ""))
 	return failure().MatchString(low) && memoryName().MatchString(harmless().ReplaceAllString(low, ""))
 }
 

@@ -3,16 +3,17 @@ package outcome
 // readWarning reads what programs say when memory is short and they help
 // themselves. It counts only where a text holds nothing worse, and is never
 // evidence of how a run of the fleet ended.
-func readWarning(f folded) (Reading, bool) {
-	r, ok := readWording(f, warnings)
+func readWarning(f Folded) (Reading, bool) {
+	r, ok := ReadWording(f, WarningWordings)
 	if !ok {
 		r, ok = readSummary(f)
 	}
-	r.warning = ok
+	r.IsWarning = ok
 	return r, ok
 }
 
-var warnings = []wording{
+// WarningWordings are what programs say about memory and mostly live through.
+var WarningWordings = []wording{
 	{words: []string{"failedwithoomondevice"}, kind: KindOOM, needed: true,
 		sizes: sizes(`whiletryingto(?:allocate|map)(?P<tried>#)\(free:(?P<free>[0-9]+),total:(?P<total>[0-9]+)\)`),
 		says:  "PyTorch warned that an allocation failed{}. It then empties its cache and retries, and this log has no OutOfMemoryError. If the retry succeeded, the run is at the card's limit, and a slightly larger input may fail."},

@@ -6,8 +6,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
-// maxTraceback is how much compact text before an error its traceback may take.
-const maxTraceback = 8 << 10
+// MaxTraceback is how much compact text before an error its traceback may take.
+const MaxTraceback = 8 << 10
 
 var (
 	// loading are frames that only the loading of weights has, and the usual
@@ -22,7 +22,7 @@ var (
 
 // lastTraceback returns the frames that end a text, or "".
 func lastTraceback(before string) string {
-	before = before[max(0, len(before)-maxTraceback):]
+	before = before[max(0, len(before)-MaxTraceback):]
 	if start := strings.LastIndex(before, "traceback(mostrecentcalllast)"); start >= 0 {
 		return before[start:]
 	}
@@ -50,23 +50,23 @@ func whereSentence(frames string) Where {
 }
 
 // whereKind looks at a text in which no number counts.
-func whereKind(kind string, f folded) Where {
+func whereKind(kind string, f Folded) Where {
 	switch {
-	case kind == KindEnvFault && f.has(oldBuild...):
+	case kind == KindEnvFault && f.Has(oldBuild...):
 		return InOldBuild
-	case kind == KindEnvFault && f.has("cudadrivererror:", "cudaerror:unknownerror"):
+	case kind == KindEnvFault && f.Has("cudadrivererror:", "cudaerror:unknownerror"):
 		return InDriver
 	case kind == KindMaybe && failedToListProcesses(f) && isNVMLBroken(f):
-		return withoutNVML
+		return WithoutNVML
 	case kind == KindMaybe && failedToListProcesses(f):
-		return inErrorMessage
+		return InErrorMessage
 	case kind == KindMaybe && failedInCompiledCode(f):
 		return InCompiledCode
 	case kind == KindNoSize && refusedByAsyncBackend(f):
 		return InAsyncBackend
-	case (kind == KindMaybe || kind == KindNoSize) && f.has(starting...):
+	case (kind == KindMaybe || kind == KindNoSize) && f.Has(starting...):
 		return AtFirstUse
-	case kind == KindNoSize && (f.has(noSizeWords...) || deviceError().MatchString(f.compact)):
+	case kind == KindNoSize && (f.Has(noSizeWords...) || deviceError().MatchString(f.Compact)):
 		return InDriver
 	}
 	return ""

@@ -36,14 +36,14 @@ const (
 	maxWordings = 64
 )
 
-// readWording finds the first of the wordings that the text has.
-func readWording(f folded, all []wording) (Reading, bool) {
+// ReadWording finds the first of the wordings that the text has.
+func ReadWording(f Folded, all []wording) (Reading, bool) {
 	for _, w := range all {
 		for _, words := range w.words {
 			if !f.grams.mayContain(words) {
 				continue
 			}
-			if r, ok := w.read(f.compact, words); ok {
+			if r, ok := w.read(f.Compact, words); ok {
 				return r, true
 			}
 		}
@@ -54,31 +54,32 @@ func readWording(f folded, all []wording) (Reading, bool) {
 // fittingLength is the context that vLLM says its cache has room for.
 var fittingLength = lazyregexp.New(`(?:estimatedmaximummodellengthis|canbestoredinkvcache\()([0-9]{1,9})[.)]`)
 
-func readDeviceWording(f folded) (Reading, bool) {
-	r, ok := readWording(f, deviceWordings)
+func readDeviceWording(f Folded) (Reading, bool) {
+	r, ok := ReadWording(f, deviceWordings)
 	if !ok {
-		return readWording(f, wrapperWordings)
+		return ReadWording(f, WrapperWordings)
 	}
-	if option := "max_model_len"; strings.Contains(r.says, option) {
-		if m := fittingLength().FindStringSubmatch(f.compact); m != nil {
-			r.says = strings.Replace(r.says, option, option+" to "+m[1], 1)
+	if option := "max_model_len"; strings.Contains(r.Says, option) {
+		if m := fittingLength().FindStringSubmatch(f.Compact); m != nil {
+			r.Says = strings.Replace(r.Says, option, option+" to "+m[1], 1)
 		}
 	}
 	return r, ok
 }
 
-func readHostWording(f folded) (Reading, bool) {
-	for _, reader := range []func(folded) (Reading, bool){readRayKill, readFullVolume} {
+// ReadHostWording reads a program's own words for a lack of host memory.
+func ReadHostWording(f Folded) (Reading, bool) {
+	for _, reader := range []func(Folded) (Reading, bool){readRayKill, readFullVolume} {
 		if r, ok := reader(f); ok {
 			return r, true
 		}
 	}
-	return readWording(f, hostWordings)
+	return ReadWording(f, hostWordings)
 }
 
 // readFailedStart reads "out of memory" from the calls that start CUDA, which allocate nothing
 // on a card (microsoft/WSL#10269, NVIDIA/cudf#14699).
-func readFailedStart(f folded) (Reading, bool) { return readWording(f, failedStart) }
+func readFailedStart(f Folded) (Reading, bool) { return ReadWording(f, failedStart) }
 
 var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failedtoinitializecuda", "driverinit"}, kind: KindEnvFault, needed: true,
 	sizes: sizes(`(?:cuinit|getdevicecount|failedtoinitializecuda|driverinit(?:ialization)?)(?:[^a-z]|failed|with|error|resultsin|returned|code|internal|cuda)*`+
@@ -88,8 +89,8 @@ var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failed
 		"This is known from WSL with several GPUs: show the job only one with CUDA_VISIBLE_DEVICES, update WSL and the driver, and check that ulimit -v is unlimited."}}
 
 func (w wording) read(text, words string) (Reading, bool) {
-	for before, after := range findMentions(text, words, maxWordings) {
-		r := Reading{Kind: w.kind, says: w.says}
+	for before, after := range FindMentions(text, words, maxWordings) {
+		r := Reading{Kind: w.kind, Says: w.says}
 		found := w.fill(&r, before[max(0, len(before)-beforeWords):]+words+after[:min(len(after), afterWords)])
 		if found || !w.needed {
 			return r.explainMissingMemory(), true
@@ -111,8 +112,8 @@ func (w wording) fill(r *Reading, text string) (found bool) {
 				continue
 			}
 			digits := strings.TrimRight(m[i], "abcdefghijklmnopqrstuvwxyz")
-			size, huge := parseSize(digits, cmp.Or(m[i][len(digits):], w.unit, "bytes"))
-			if first := *into[name]; first != nil && near(first, size) {
+			size, huge := ParseSize(digits, cmp.Or(m[i][len(digits):], w.unit, "bytes"))
+			if first := *into[name]; first != nil && IsNear(first, size) {
 				continue // the first is as exact or more so
 			}
 			*into[name], bogus[name] = size, huge
@@ -121,17 +122,17 @@ func (w wording) fill(r *Reading, text string) (found bool) {
 	for _, huge := range bogus {
 		if huge && w.ifHuge != "" {
 			r.Kind = KindEnvFault
-			r.says = w.ifHuge
+			r.Says = w.ifHuge
 		} else if huge {
-			r.Kind, r.says = KindBogus, ""
+			r.Kind, r.Says = KindBogus, ""
 		}
 	}
 	return found
 }
 
-// near reports whether two sizes are one, printed twice. A number at the end of a line
+// IsNear reports whether two sizes are one, printed twice. A number at the end of a line
 // can have run into the next line's first.
-func near(a, b *proto.Bytes) bool {
+func IsNear(a, b *proto.Bytes) bool {
 	return b != nil && max(*a, *b)-min(*a, *b) <= max(*a, *b)/100
 }
 
@@ -166,11 +167,11 @@ var deviceWordings = []wording{
 	{words: []string{"inalignedallocator"}, kind: KindOOM, needed: true, sizes: sizes(`(?:failedtoallocate|whenallocating)memoryfor[a-z0-9_]+withsize(?P<tried>#)`),
 		says: "FlashInfer's fixed-size workspace is too small for this batch{}. Allow fewer requests or shorter prompts at once, or enlarge it (SGLang: SGLANG_FLASHINFER_WORKSPACE_SIZE)."},
 	{words: []string{"oom"}, kind: KindAtCap, needed: true, sizes: sizes(`device[0-9]+oom(?P<tried>[0-9]+)/(?P<allowed>[0-9]+)`),
-		ifHuge: hamiMiscounted,
-		says:   "The container reached its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
+		ifHuge: HAMiMiscounted,
+		says:   "The container reached its HAMi limit{}; the amount covers all of its GPU memory. " + RaiseHAMiLimit},
 	{words: []string{"deviceoomencountered:"}, kind: KindAtCap, sizes: sizes(`usage=(?P<tried>[0-9]+)limit=(?P<allowed>[0-9]+)`),
-		ifHuge: hamiMiscounted,
-		says:   "The container went over its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
+		ifHuge: HAMiMiscounted,
+		says:   "The container went over its HAMi limit{}; the amount covers all of its GPU memory. " + RaiseHAMiLimit},
 	{words: []string{"oomforquery_id"}, kind: KindNoSize,
 		says: "OpenFold3 ran out of GPU memory and skipped this query, so it has no structure, even if the exit code is 0. The sizes are in the file that the line names: run doctor on it."},
 	{words: []string{"cumemoryallocatefailedres=2"}, kind: KindNoSize,
@@ -208,13 +209,4 @@ var deviceWordings = []wording{
 		says: "The GPU ran out of memory outside PyTorch's allocator: that is what CUDA's error 2 means. Check nvidia-smi for other processes, and keep PyTorch's cap 1 to 2 GiB below the card's memory."},
 	{words: []string{"devicememoryallocationofsize"}, kind: KindOOM, needed: true, sizes: sizes(`devicememoryallocationofsize(?P<tried>#)failed`),
 		says: "A GPU allocation failed{}. Put fewer layers on the GPU, or use a larger card."},
-}
-
-// advice is what the wording means, with the numbers of the text.
-func (r Reading) advice() string {
-	numbers := ""
-	if r.Tried != nil || r.Free != nil || r.Allowed != nil {
-		numbers = " (" + full(r) + ")"
-	}
-	return strings.Replace(r.says, "{}", numbers, 1)
 }

@@ -40,13 +40,13 @@ var hardFaults = []string{
 // xid is a report of the driver's; some of its numbers are a program's own doing.
 var xid = lazyregexp.New(`xid\([^)]{0,40}\):([0-9]+)`)
 
-func xidFault(f folded) bool {
+func xidFault(f Folded) bool {
 	programsOwn := []string{"13", "31", "43", "45"} // exception, page fault, reset and stop of one program's channel
 	isFault := func(m []string) bool { return !slices.Contains(programsOwn, m[1]) }
-	return f.has("xid(") && slices.ContainsFunc(xid().FindAllStringSubmatch(f.compact, 64), isFault)
+	return f.Has("xid(") && slices.ContainsFunc(xid().FindAllStringSubmatch(f.Compact, 64), isFault)
 }
 
-func hardFault(f folded) bool { return f.has(hardFaults...) || xidFault(f) }
+func hardFault(f Folded) bool { return f.Has(hardFaults...) || xidFault(f) }
 
 // badOptions say that an option of the environment was rejected.
 var badOptions = []string{
@@ -54,8 +54,8 @@ var badOptions = []string{
 	"unrecognizedallocatoroption", "expectedasingletrue/false", "garbage_collect_thresholdtoo", "garbage_collection_thresholdtoo",
 }
 
-// softFaults are warnings that matter only where nothing worse is said.
-var softFaults = []string{"expandable_segmentsnotsupported", "expandable_segmentsisnotsupported"}
+// SoftFaults are warnings that matter only where nothing worse is said.
+var SoftFaults = []string{"expandable_segmentsnotsupported", "expandable_segmentsisnotsupported"}
 
 // maybeWords are errors of libraries that may hide an out-of-memory.
 var maybeWords = []string{
@@ -100,8 +100,9 @@ var killWords = []string{
 }
 
 // oomKilled is a container's state; docker inspect prints the word for every container.
-func oomKilled(f folded) bool {
-	return strings.Count(f.compact, "oomkilled") > strings.Count(f.compact, `oomkilled":false`)+strings.Count(f.compact, "oomkilled:false")+strings.Count(f.compact, "oomkilled=false")
+func oomKilled(f Folded) bool {
+	count := func(words string) int { return strings.Count(f.Compact, words) }
+	return count("oomkilled") > count(`oomkilled":false`)+count("oomkilled:false")+count("oomkilled=false")
 }
 
 // signalWords say SIGKILL and not why: a launcher also sends it to the other
@@ -110,13 +111,13 @@ var signalWords = []string{
 	"killedbysignal9", "terminatedbysignal9", "shutdownwithsignal9", "signal9(sigkill)", "signals.sigkill", "signal:9", "status=9/kill", "signal:killed",
 }
 
-// otherEnds are reasons of a workload manager for a SIGKILL that are not memory.
-var otherEnds = []string{"duetotimelimit", "duetopreemption", "term_runlimit", "jobkilled:walltime"}
+// OtherEnds are reasons of a workload manager for a SIGKILL that are not memory.
+var OtherEnds = []string{"duetotimelimit", "duetopreemption", "term_runlimit", "jobkilled:walltime"}
 
 var (
 	killCode = lazyregexp.New(`(?:exit|return|terminat)(?:ed|s)?(?:with)?(?:code|status|value)*["']?[:=("']*(?:137|247|-9)(?:[^0-9]|$)`)
-	// killLine is the shell's own word for it: "Killed", "line 3: 77 Killed  python".
-	killLine = lazyregexp.New(`^(?:(?:.*[:\s])?[0-9]+ +)?(?:\[[0-9]+\]\S* +)?Killed(?:: 9)?(?:\s{2,}.*)?$`)
+	// KillLine is the shell's own word for it: "Killed", "line 3: 77 Killed  python".
+	KillLine = lazyregexp.New(`^(?:(?:.*[:\s])?[0-9]+ +)?(?:\[[0-9]+\]\S* +)?Killed(?:: 9)?(?:\s{2,}.*)?$`)
 )
 
 // hostWords say that the host's memory was refused.

@@ -5,6 +5,7 @@
 //	cli/measure  the commands measure and run
 //	cli/plan     the command plan
 //	cli/trace    the command trace, also with the subcommands that list and repair a fleet's traces
+//	joblog       reads a job's log, and gives doctor's advice
 //	measure      runs a user's job on this machine
 //	vary         finds the largest size that fits
 //

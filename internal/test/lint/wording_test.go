@@ -24,7 +24,6 @@ var storedWords = map[string]string{
 
 // mayRead names the folders and functions that search a text which is no message of ours, and says what it is.
 var mayRead = map[string]string{
-	"agent/outcome":                                  "the logs of jobs, and the errors of torch and other libraries",
 	"agent/probetest":                                "torch's errors",
 	"agent/child Failure":                            "torch's errors",
 	"agent/child hasOldDriver":                       "torch's reason for finding no GPU",
@@ -33,6 +32,7 @@ var mayRead = map[string]string{
 	"cmd/internal/cli explainMissingFlags":           "the errors of cobra",
 	"cmd/internal/cli unreached":                     "the status line of net/http",
 	"cmd/internal/cli/cluster writeFindings":         "any detail, so as not to print it twice",
+	"cmd/internal/tools/joblog":                      "the logs of jobs",
 	"cmd/internal/tools/measure addDryRunNotes":      "the job's own error",
 	"cmd/internal/tools/measure explainDryFailure":   "the job's own error",
 	"internal/tools/lengthfile looksLikeNucleotides": "a chain of residues",

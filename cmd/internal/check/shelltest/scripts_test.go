@@ -56,11 +56,13 @@ var grammar = map[string][]string{
 	},
 	"arguments": {"", " «word»", " «word»«arguments»", "\t«word» \\\n  «word»"},
 	"word": {
-		"a", "«piece»", "«piece»«piece»", "--b=«piece»", "done", "fi", "}", "{a,b}", "a#b", "<( «list»)", "--b=<( «list»)",
+		"a", "«piece»", "«piece»«piece»", "--b=«piece»", "done", "fi", "}", "{a,b}", "a#b", "<( «list»)",
+		"--b=<( «list»)",
 		"!(*.py)",
 	},
 	"piece": {
-		"b", "'run; \"a #'", `"«quoted»"`, `"«quoted» «quoted»"`, `\;`, `\ `, `\'`, "$'a b'", "«expansion»", "«expansion»",
+		"b", "'run; \"a #'", `"«quoted»"`, `"«quoted» «quoted»"`, `\;`, `\ `, `\'`, "$'a b'", "«expansion»",
+		"«expansion»",
 	},
 	"quoted": {"a", "«expansion»", `\"`, `\$(run)`, "; run 'a & #", `\\`, `\a`, ")", "`run \\\"a;b\\\"`"},
 	"expansion": {

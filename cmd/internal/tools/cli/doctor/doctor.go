@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/joblog"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/tools/memprofile"
@@ -105,13 +106,13 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 		d.lackedGPU = log.NoGPU.IsSure
 		d.Advice += log.NoGPU.Advice + " "
 	}
-	d.Advice += outcome.Advise(r)
+	d.Advice += joblog.Advise(r)
 	d.needsNewerTorch = r.IsTooOldToMeasure()
-	switch next := outcome.NextCommand(r); next {
+	switch next := joblog.NextCommand(r); next {
 	case "":
-	case outcome.MeasureCommand:
+	case joblog.MeasureCommand:
 		d.suggestMeasuring()
-	case outcome.VaryCommand:
+	case joblog.VaryCommand:
 		d.suggestMeasuring()
 		fallthrough
 	default:
@@ -131,10 +132,10 @@ func (d *diagnosis) suggestMeasuring() {
 
 // readLog reads a file, or stdin for "-". What holds no text at all is wrong
 // input: "no allocation failed" would be a claim about something not looked at.
-func (a *app) readLog(path string) (outcome.Log, error) {
+func (a *app) readLog(path string) (joblog.Log, error) {
 	in, name, err := a.Input(path, "the log")
 	if err != nil {
-		return outcome.Log{}, err
+		return joblog.Log{}, err
 	}
 	defer in.Close()
 	log, err := readPackedLog(in)
@@ -155,23 +156,23 @@ func (a *app) readLog(path string) (outcome.Log, error) {
 }
 
 // readPackedLog reads a log that gzip may have packed, as rotation leaves it.
-func readPackedLog(in io.Reader) (outcome.Log, error) {
+func readPackedLog(in io.Reader) (joblog.Log, error) {
 	buffered := bufio.NewReader(in)
 	if head, _ := buffered.Peek(3); string(head) == "\x1f\x8b\x08" { // an error comes again when it is read
 		unpacked, err := gzip.NewReader(buffered)
 		if err != nil {
-			return outcome.Log{}, fmt.Errorf("unpack the log: %w", err)
+			return joblog.Log{}, fmt.Errorf("unpack the log: %w", err)
 		}
 		buffered = bufio.NewReader(unpacked)
 	}
 	if head, _ := buffered.Peek(1024); isRecording(string(head)) {
-		return outcome.Log{}, errRecording
+		return joblog.Log{}, errRecording
 	}
-	return outcome.ReadLog(buffered)
+	return joblog.ReadLog(buffered)
 }
 
 // severalRefusals says which of several refusals is told.
-func (a *app) severalRefusals(log outcome.Log) {
+func (a *app) severalRefusals(log joblog.Log) {
 	switch {
 	case log.LivedThrough > 0:
 		fmt.Fprintf(a.Err, "the job recovered from the error in line %d; explaining the later one in line %d\n", log.LivedThrough, log.Line)

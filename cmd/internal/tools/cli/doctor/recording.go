@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/joblog"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/internal/tools/memprofile"
@@ -65,7 +66,7 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 		return d, ctx.Err()
 	}
 	p := memprofile.AtRefusal(rec, event)
-	r := outcome.ReadRefusal(rec.Events[:event+1])
+	r := joblog.ReadRefusal(rec.Events[:event+1])
 	d.Kind, d.Tried, d.Free, d.Reserved, d.Allocated = r.Kind, r.Tried, r.Free, r.Reserved, &p.Bytes
 	if rec.Meta.DeviceTotal > 0 {
 		d.Total = &rec.Meta.DeviceTotal
@@ -91,7 +92,7 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 	}
 	d.suggestMeasuring()
 	if p.HasStacks && p.BatchMatters() {
-		d.next = append(d.next, outcome.VaryCommand)
+		d.next = append(d.next, joblog.VaryCommand)
 	}
 	return d, ctx.Err()
 }
