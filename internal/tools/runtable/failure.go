@@ -63,7 +63,7 @@ func noteSizeless(lines []int) []string {
 		return nil
 	}
 	places := lists.Map(lines, func(line int) string { return fmt.Sprintf("line %d", line) })
-	return []string{"left out: failed runs without a length or batch size (" + lists.JoinFirst(places, mostErrorCells) +
+	return []string{"skipped: failed runs without a length or batch size (" + lists.JoinFirst(places, mostErrorCells) +
 		"); give them one if they ran out of memory, so that no answer promises that size"}
 }
 
