@@ -121,7 +121,7 @@ func (s *logScan) explainUnclearError() {
 	case mayBeLibrary && c.mostlyFree && c.useLine+nearby > s.log.Line:
 		s.log.Reading = outcome.Reading{Kind: outcome.KindNotOOM,
 			Says: "A library failed while most of the card was free, so the job did not run out of memory. " +
-				"Check that the CUDA libraries match PyTorch's build and the driver (LD_LIBRARY_PATH may load others), " +
-				"and that the input has no NaN."}
+				"Check that the CUDA libraries match PyTorch's build and the driver " +
+				"(LD_LIBRARY_PATH may load others), and that the input has no NaN."}
 	}
 }
