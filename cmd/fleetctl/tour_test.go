@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 // TestTour plays the manual's blocks of kind `console demo` against the fleet that `make demo` leaves running.
@@ -24,10 +26,18 @@ func TestTour(t *testing.T) {
 	t.Run("need.sh", checkNeedScript)
 	t.Run("Python", checkPythonExample)
 	t.Run("unmeasured driver", checkOneWarningPerDriver)
-	// The README comes last, because its sweep changes the formulas.
-	for _, page := range []string{"docs/concepts.md", "docs/coefficients.md", "README.md"} {
+	for _, page := range []string{"docs/concepts.md", "docs/coefficients.md"} {
 		sh.play(t, allowOtherFits(blocksOf(t, page, "console demo")))
 	}
+
+	// The README comes last, because its sweep changes the formulas. That must cost the demo's users no answer.
+	pollAsScheduler(t, func() {
+		sh.play(t, allowOtherFits(blocksOf(t, "README.md", "console demo")))
+		again := []string{"matrix", "submit", sh.files["sweep.yaml"], "--remeasure", "--wait"}
+		if out, errs, code := fleetctl(t, again...); code != exitcode.OK {
+			t.Fatalf("--remeasure ends with exit code %d: %s%s", code, out, errs)
+		}
+	})
 }
 
 // allowOtherFits lets a page show one sweep's formulas in full, although the next sweep's may differ a little.

@@ -30,11 +30,12 @@ type laneKey struct {
 type needs struct{ torch, cuda, jobVersion string }
 
 // laneKeyOf returns the lane of a record's tasks. A cell of several sweeps goes with the smallest, so that a small
-// sweep never waits in the lane of a large one.
+// sweep never waits in the lane of a large one. A check run goes with the sweep that waits for it.
 func laneKeyOf(v registry.View, rec *registry.Record) laneKey {
 	key := laneKey{needs: needs{rec.Cell.Torch, rec.Cell.CUDA, rec.Cell.Workload.JobVersion()}}
-	if rec.IsCheck() {
+	if rec.IsCheck() || rec.IsOpenCheck() {
 		key.sweep = rec.Check.Sweep
+		return key
 	}
 	smallest := 0
 	for _, id := range rec.Sweeps {

@@ -78,7 +78,7 @@ func settleUnderCap(rec *registry.Record) registry.Settlement {
 func (g *group) chooseSponsor(sweeps map[proto.MatrixID]*registry.Sweep) (servesOthers bool) {
 	sizes := map[*registry.Sweep]map[formulaset.Size]bool{}
 	for _, rec := range g.fit.Records {
-		first := findFirstToAsk(rec, sweeps)
+		first := g.cohort.findFirstToAsk(rec, sweeps)
 		if first == nil {
 			continue
 		}
@@ -105,11 +105,13 @@ func (g *group) chooseSponsor(sweeps map[proto.MatrixID]*registry.Sweep) (serves
 	return own != g.fit.Largest || g.fit.MostChecks > g.fit.Sweep.Search.Checks
 }
 
-// findFirstToAsk returns the first of a cell's sweeps that allows the most check runs, or nil if none wants any.
-func findFirstToAsk(rec *registry.Record, sweeps map[proto.MatrixID]*registry.Sweep) (first *registry.Sweep) {
+// findFirstToAsk returns the first of a cell's finished sweeps that allows the most check runs, or nil if none wants
+// any.
+func (c *cohort) findFirstToAsk(rec *registry.Record, sweeps map[proto.MatrixID]*registry.Sweep) *registry.Sweep {
+	var first *registry.Sweep
 	most := 0
 	for _, id := range rec.Sweeps {
-		if s := sweeps[id]; s != nil && !s.Cancelled && s.Search.Checks > most {
+		if s := sweeps[id]; s != nil && !s.Cancelled && c.hasFinished(id) && s.Search.Checks > most {
 			first = s
 			most = s.Search.Checks
 		}

@@ -253,12 +253,6 @@ func (f *family) replacingBuild(few []Input) *Build {
 	return f.newBuild(few, false)
 }
 
-// isChanging reports whether the family's memory model is about to be built, or waits for recordings.
-func (f *family) isChanging() bool {
-	awaitsRecordings := f.checking > 0 || f.waitsForEstimate() || f.awaitsGuests()
-	return f.build != nil || awaitsRecordings
-}
-
 // waitsForEstimate reports whether an estimate is going to be built once all open points are recorded.
 func (f *family) waitsForEstimate() bool {
 	open := f.open.len()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -41,15 +40,16 @@ type jobName struct{ workload, env string }
 // no recording is not known, so a cell in work holds back its sweep's cells in all of them.
 type cohort struct {
 	example *registry.Record
-	inWork  int
-	// inWorkOf counts the unfinished cells of each sweep that has any in the cohort, finished or not.
+	// inWork has the unfinished cells, each with the sweeps that wait for it. inWorkOf counts them by sweep.
+	inWork   map[registry.Key][]proto.MatrixID
 	inWorkOf map[proto.MatrixID]int
+	// remeasured counts those among them that are being measured again.
+	remeasured int
+	// settled has the finished records, and the reopened ones with their last result.
 	settled  map[registry.Key]*registry.Record
-	checking map[registry.Key]*registry.Record // unfinished check runs, which are not counted in inWork
+	checking map[registry.Key]*registry.Record // unfinished check runs
 	recorded ordered[*registry.Record]
 	groups   []*group // of the sweeps whose cells have all finished
-	// isWaiting says that they are fitted only when the other sweeps have finished too.
-	isWaiting bool
 	// othersMisses are the reported cells that have missed under other allocator settings.
 	othersMisses []proto.CellID
 	misfits      *misfits
@@ -78,6 +78,17 @@ type group struct {
 	// lacksItsTorch says that its check runs would run under another version. It is kept up to date only as long as a
 	// fit may follow.
 	lacksItsTorch bool
+	neighbours
+}
+
+// neighbours says how the sweeps of a group stand to each other.
+type neighbours struct {
+	// newest is the last to be submitted among those that have finished their cells.
+	newest proto.MatrixID
+	// lacksNews says that others are at work, and that the committed formulas serve all that have finished.
+	lacksNews bool
+	// wouldLoseCells says that some cells of the committed formulas are at work again, and have no result to fit.
+	wouldLoseCells bool
 }
 
 func (f *Groups) reset(increases registry.Increases) {
@@ -95,6 +106,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 		return f.cohorts[key]
 	}
 	c := &cohort{example: rec, settled: make(map[registry.Key]*registry.Record), checking: make(map[registry.Key]*registry.Record)}
+	c.inWork = map[registry.Key][]proto.MatrixID{}
 	c.inWorkOf = map[proto.MatrixID]int{}
 	cell := rec.Cell
 	cell.CUDA, cell.Torch = "", ""
@@ -120,7 +132,7 @@ func compareRecordings(a, b *registry.Record) int {
 }
 
 // see takes a record that has changed; before is nil for a new one.
-func (f *Groups) see(c *cohort, before, rec *registry.Record) {
+func (f *Groups) see(v registry.View, c *cohort, before, rec *registry.Record) {
 	if before != nil && before.Recording() != nil {
 		c.recorded.keep(before, false)
 	}
@@ -128,24 +140,33 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 		c.recorded.keep(rec, true)
 	}
 	wasFitted := before != nil && c.isFitted(before)
-	hasSweepChanged := c.countWork(before, rec)
+	hasSweepChanged := c.countWork(v, before, rec)
 	f.seeMisfit(c.misfits, rec)
 	f.seeOutdated(c.outdated, before, rec)
 	f.seeRerun(c.reruns, before, rec)
 	f.tellOtherKinds(c, before, rec)
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
-	switch {
-	case !isUnfinished(rec):
-		c.settled[rec.Key] = rec
-	case rec.IsCheck():
+	if withResult := v.WithLastResult(rec); !isUnfinished(withResult) {
+		c.settled[rec.Key] = withResult
+	} else if rec.IsOpenCheck() {
 		c.checking[rec.Key] = rec
 	}
 	isOldestRecording := rec.Recording() != nil && c.recorded.first() == rec // predicted cells take its torch
 	if hasSweepChanged || isOldestRecording {
 		f.changed.add(c)
 	}
-	if !wasFitted && !c.isFitted(rec) {
+	isOrWasCheck := rec.Check != nil || (before != nil && before.Check != nil)
+	if !wasFitted && !c.isFitted(rec) && !isOrWasCheck {
+		return
+	}
+	if isOrWasCheck && before != nil && before.Check != rec.Check {
+		f.changed.add(c)
+		return
+	}
+	// A large sweep may add runs to thousands of an earlier one's cells, and none of them starts a fit.
+	wasAtWork := before != nil && isUnfinished(before)
+	if wasAtWork && c.isIdle() && c.servesUnfinishedSweep(v, rec) {
 		return
 	}
 	// A repeated recording changes no fit, and a sweep may bring thousands of them.
@@ -154,60 +175,6 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	} else if before.Excess() != rec.Excess() {
 		f.changed.add(c)
 	}
-}
-
-// countWork follows a cell that has changed. It reports whether a sweep has begun or ended its work in the cohort.
-func (c *cohort) countWork(before, now *registry.Record) bool {
-	wasIdle := map[proto.MatrixID]bool{}
-	count := func(rec *registry.Record, by int) {
-		if rec == nil || rec.IsCheck() {
-			return
-		}
-		if !isUnfinished(rec) {
-			by = 0
-		}
-		c.inWork += by
-		for _, id := range rec.Sweeps {
-			if _, isSeen := wasIdle[id]; !isSeen {
-				wasIdle[id] = c.inWorkOf[id] == 0
-			}
-			c.inWorkOf[id] += by
-		}
-	}
-	wasAllIdle := c.inWork == 0
-	count(before, -1)
-	count(now, 1)
-	for id, was := range wasIdle {
-		if was != (c.inWorkOf[id] == 0) {
-			return true
-		}
-	}
-	return wasAllIdle != (c.inWork == 0)
-}
-
-// isFitted reports whether a cell counts for a fit now. So a small sweep need not wait for a large one.
-func (c *cohort) isFitted(rec *registry.Record) bool {
-	isFinished := func(id proto.MatrixID) bool { return c.inWorkOf[id] == 0 }
-	return c.inWork == 0 || len(rec.Sweeps) == 0 || slices.ContainsFunc(rec.Sweeps, isFinished)
-}
-
-// isAwaitingCells reports whether a fit should wait for the sweeps that are still in work. It does if the finished
-// sweeps have nothing new, and if it would lose recordings that the committed formulas rest on.
-func (g *group) isAwaitingCells() bool {
-	if g.cohort.inWork == 0 || g.committed == nil {
-		return false
-	}
-	hasNews := g.committed.IsDraft() || g.isChecking() || formulaset.Set(g.committed.Models).ReadSurvey().IsNewerThanFit
-	kept := 0
-	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks) {
-		run := rec.Recording()
-		if run != nil && isEvidence(g.committed, run.Task) {
-			kept++
-			continue
-		}
-		hasNews = hasNews || run != nil || rec.Settled.Index > g.committed.LastFitted()
-	}
-	return !hasNews || kept < len(g.committed.Evidence)
 }
 
 // update takes the committed coefficients and memory models, and finds what is due by now.
@@ -248,10 +215,8 @@ func (f *Groups) update(v registry.View) {
 			g.fit.Records = dropSuperseded(g.fit.Records)
 			g.lacksItsTorch = f.wouldChangeTorch(g)
 			g.compareWith(v)
-		}
-		c.isWaiting = slices.ContainsFunc(c.groups, (*group).isAwaitingCells)
-		for _, g := range c.groups {
-			mustWait := g.isChecking() || c.isWaiting || g.awaitsReruns()
+			g.weighOtherSweeps(v)
+			mustWait := g.lacksNews || g.isChecking() || g.awaitsReruns()
 			f.due.keep(g, g.outdated && !mustWait)
 		}
 	}
@@ -281,10 +246,11 @@ func (c *cohort) sortIntoGroups() {
 	byVersions := map[[2]string]*group{}
 	var others []*registry.Record
 	for _, rec := range c.settled {
-		if rec.IsKept() || !c.isFitted(rec) { // the cell of a removed matrix only lends its recording
+		isFitted := c.isFitted(rec)
+		if rec.IsKept() || (!isFitted && rec.Check == nil) { // the cell of a removed matrix only lends its recording
 			continue
 		}
-		if rec.IsCheck() || rec.Recording() == nil && !HasBoundary(rec) {
+		if !isFitted || rec.IsCheck() || rec.Recording() == nil && !HasBoundary(rec) {
 			others = append(others, rec)
 			continue
 		}
@@ -311,7 +277,7 @@ func (c *cohort) addOthers(others []*registry.Record) {
 		for _, g := range c.groups {
 			switch {
 			case of.Torch != "" && (of.Torch != g.fit.Group.Torch || of.CUDA != g.fit.Group.CUDA):
-			case rec.IsCheck():
+			case rec.IsCheck() || !c.isFitted(rec): // a check run stays one until the sweep that joined it has finished
 				g.fit.Checks = append(g.fit.Checks, rec)
 			case rec.FailedQuota() > 0:
 				g.fit.Failed = append(g.fit.Failed, rec)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"hash"
 	"slices"
 	"strings"
 
@@ -36,20 +37,10 @@ func (g *group) compareWith(v registry.View) {
 		fmt.Fprintln(inputs, g.fit.Largest, g.fit.MostChecks)
 	}
 	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks, g.fit.Failed) {
-		fmt.Fprintln(inputs, rec.Key.Cell, rec.IsCheck(), int64(rec.Settled.Boundary.Boundary), int64(rec.LeastNeed()))
-		// A new measurement may have the same boundary and another CUDA context. And what 0.5.0 made of a miss is not kept.
-		if len(rec.Earlier) > 0 || rec.Missed() || rec.FilledCard() != nil {
-			fmt.Fprintln(inputs, rec.Settled.Index)
-		}
-		if excess := rec.Excess(); excess > 0 {
-			fmt.Fprintln(inputs, int64(excess))
-		}
-		if rec.Excess() > registry.Tolerance { // up to release 0.10.0, a fit did not spread it over the sizes around
-			fmt.Fprintln(inputs, "spread")
-		}
-		// A cell that is certified later may stand in for a check run.
-		if len(rec.Earlier) == 0 && rec.Settled.Revision > 1 {
-			fmt.Fprintln(inputs, rec.Settled.State)
+		if g.cohort.servesUnfinishedSweep(v, rec) { // its new runs must not start a running fit over
+			fmt.Fprintln(inputs, rec.Key.Cell, rec.Missed())
+		} else {
+			describeResult(inputs, rec)
 		}
 		if rec.Recording() != nil {
 			recordings++
@@ -84,6 +75,25 @@ func (g *group) compareWith(v registry.View) {
 		}
 		g.inherited = !g.outdated && g.isInherited(v)
 		g.outdated = !g.inherited && (g.outdated || set == nil || limitInputsOf(set) != g.fit.Inputs)
+	}
+}
+
+// describeResult writes all that the formulas take from a finished record.
+func describeResult(inputs hash.Hash, rec *registry.Record) {
+	fmt.Fprintln(inputs, rec.Key.Cell, rec.IsCheck(), int64(rec.Settled.Boundary.Boundary), int64(rec.LeastNeed()))
+	// A new measurement may have the same boundary and another CUDA context. And what 0.5.0 made of a miss is not kept.
+	if len(rec.Earlier) > 0 || rec.Missed() || rec.FilledCard() != nil {
+		fmt.Fprintln(inputs, rec.Settled.Index)
+	}
+	if excess := rec.Excess(); excess > 0 {
+		fmt.Fprintln(inputs, int64(excess))
+	}
+	if rec.Excess() > registry.Tolerance { // up to release 0.10.0, a fit did not spread it over the sizes around
+		fmt.Fprintln(inputs, "spread")
+	}
+	// A cell that is certified later may stand in for a check run.
+	if len(rec.Earlier) == 0 && rec.Settled.Revision > 1 {
+		fmt.Fprintln(inputs, rec.Settled.State)
 	}
 }
 

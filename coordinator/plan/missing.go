@@ -24,9 +24,9 @@ func (f *Groups) MissingOf(v registry.View, workload string, env map[string]stri
 }
 
 func (f *Groups) catchUp(v registry.View) {
-	if f.cohorts == nil || !f.increases.HasSameEvents(v.Inventory.Increases) || !f.follow(v.Records) {
+	if f.cohorts == nil || !f.increases.HasSameEvents(v.Inventory.Increases) || !f.follow(v) {
 		f.reset(v.Inventory.Increases)
-		f.follow(v.Records)
+		f.follow(v)
 	}
 	f.update(v)
 }
@@ -34,11 +34,11 @@ func (f *Groups) catchUp(v registry.View) {
 func (f *Groups) listMissing(cohorts []registry.GroupKey) (out []proto.MissingFormula) {
 	for _, key := range slices.SortedFunc(slices.Values(cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
-		if c.inWork == 0 && len(c.groups) == 0 && c.countIn(proto.CellCancelled) == len(c.settled) {
+		if !c.isAtWork() && len(c.groups) == 0 && c.countIn(proto.CellCancelled) == len(c.settled) {
 			continue // all cells were cancelled before they gave anything, so nobody waits for a formula
 		}
 		groups := slices.SortedFunc(slices.Values(c.groups), func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })
-		if len(groups) == 0 || c.isWaiting {
+		if len(groups) == 0 || c.isIdle() {
 			groups = []*group{{cohort: c, fit: Fit{Key: key, Group: c.example.Group()}}}
 			groups[0].fit.Group.CUDA, groups[0].fit.Group.Torch = "", ""
 		}
@@ -62,32 +62,35 @@ func (c *cohort) countIn(state proto.CellState) (n int) {
 }
 
 // follow takes what has changed. It returns false where a record is gone.
-func (f *Groups) follow(records registry.Records) bool {
-	for before, rec := range records.Since(f.records) {
+func (f *Groups) follow(v registry.View) bool {
+	for before, rec := range v.Records.Since(f.records) {
 		if rec == nil {
 			return false
 		}
-		f.see(f.cohortOf(rec), before, rec)
+		f.see(v, f.cohortOf(rec), before, rec)
 	}
-	f.records = records
+	f.records = v.Records
 	return true
 }
 
 func (g *group) describeMissing() proto.MissingFormula {
 	m := proto.MissingFormula{Group: g.fit.Group, QuotaKind: g.fit.Key.QuotaKind, Origin: g.fit.Key.Origin,
 		Targets: []string{"allocated", "reserved", "process", proto.TargetCap, proto.TargetReserve}}
-	awaited := (g.outdated || g.isChecking()) && g.bounded >= fewestCells
-	if g.committed != nil && !awaited && g.cohort.inWork == 0 {
+	awaited := (g.outdated || g.isChecking()) && g.bounded >= fewestCells && !g.lacksNews
+	if g.committed != nil && !awaited && !g.cohort.isAtWork() {
 		m.Targets = slices.DeleteFunc(m.Targets, func(target string) bool {
 			return slices.ContainsFunc(g.committed.Models, func(c proto.Coefficients) bool { return c.Target == target })
 		})
 	}
 	switch {
-	case g.cohort.inWork > 0 && !awaited:
+	case g.cohort.isAtWork() && !awaited:
 		m.Reason = proto.MissingRunning
 		m.Message = "the formulas are fitted when all of a sweep's cells with these settings have finished"
 	case g.inherited:
 		m.Reason, m.Message = proto.MissingUpgrade, "an older version swept these settings: submit the matrix again under a new name to fit the formulas"
+	case awaited && g.awaitsReruns():
+		m.Reason = proto.MissingFitting
+		m.Message = "the formulas are fitted when the job's earlier cells have been measured again"
 	case awaited && g.isChecking():
 		m.Reason = proto.MissingFitting
 		m.Message = fmt.Sprintf("the formulas are being tested at other sizes, with %s done",

@@ -19,7 +19,7 @@ type Actions struct {
 	Build []Build
 	// Settle are cells whose search has ended.
 	Settle []registry.Settle
-	// Fit are groups of which all cells have settled and whose results are
+	// Fit are groups in which a sweep has finished its cells, and whose results are
 	// not yet in the committed coefficients.
 	Fit []Fit
 	// Discard are check runs to delete, because they tested results that are out of date.

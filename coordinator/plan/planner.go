@@ -27,6 +27,7 @@ type Planner struct {
 	// unlike are the check runs that test another job than they were ordered for.
 	unlike   ordered[*memo]
 	building ordered[*family]
+	early    []earlyBuild
 	fits     Groups
 	repeats  repeats
 	waiting  waiting
@@ -65,9 +66,9 @@ func (p *Planner) Next(v registry.View) Actions {
 
 // Plan says the same as Next, without a list of the jobs that are outstanding.
 func (p *Planner) Plan(v registry.View) (a Agenda) {
-	if p.cells == nil || !p.fits.increases.HasSameEvents(v.Inventory.Increases) || !p.seeRecords(v.Records) {
+	if p.cells == nil || !p.fits.increases.HasSameEvents(v.Inventory.Increases) || !p.seeRecords(v) {
 		p.reset(v.Inventory.Increases)
-		p.seeRecords(v.Records)
+		p.seeRecords(v)
 	}
 	p.seeLending()
 	p.waiting.view = v
@@ -95,23 +96,18 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	p.sortRechecks(a.Issue)
 	a.Issue = append(a.Issue, p.repeats.requests()...)
 	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })
-	a.Build = each(p.building, func(f *family) Build { return *f.build })
+	p.planEarlyBuilds()
+	a.Build = p.eachDueBuild
 	a.Fit = p.eachFit
 	a.Discard = p.listDiscards()
 	a.planner = p
-	a.NeedsTraces = p.replaying.len()+p.building.len() > 0
+	a.NeedsTraces = p.replaying.len()+p.building.len()+len(p.early) > 0
 	return a
 }
 
-// eachFit gives the fits that are due. A fit waits until its memory model is built from all recordings
-// that were asked for, so the order in which results arrive does not change the formulas.
+// eachFit gives the fits that are due, and wait for no memory model.
 func (p *Planner) eachFit(yield func(Fit) bool) {
 	p.fits.due.all(func(g *group) bool { return p.waitsForModel(g) || yield(g.job()) })
-}
-
-func (p *Planner) waitsForModel(g *group) bool {
-	changing := func(key registry.FamilyKey) bool { return p.families[key] != nil && p.families[key].isChanging() }
-	return slices.ContainsFunc(g.families[:], changing) || slices.ContainsFunc(g.named[:], changing)
 }
 
 func (p *Planner) reset(increases registry.Increases) {
@@ -126,8 +122,8 @@ func (p *Planner) reset(increases registry.Increases) {
 
 // seeRecords takes what has changed. It gives up, with false, where a record is gone:
 // it was retracted, or a backup has replaced the registry.
-func (p *Planner) seeRecords(records registry.Records) bool {
-	for before, rec := range records.Since(p.records) {
+func (p *Planner) seeRecords(v registry.View) bool {
+	for before, rec := range v.Records.Since(p.records) {
 		if rec == nil {
 			return false
 		}
@@ -136,7 +132,7 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 			m = p.join(rec)
 		}
 		m.record = rec
-		p.fits.see(m.cohort, before, rec)
+		p.fits.see(v, m.cohort, before, rec)
 		p.undecided.add(m)
 		if next := traitsOf(rec); before == nil || next != m.traits {
 			p.countRecording(m, -1)
@@ -146,7 +142,7 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 			p.unarranged.add(m.point.family)
 		}
 	}
-	p.records = records
+	p.records = v.Records
 	return true
 }
 

@@ -41,7 +41,7 @@ func (a Agenda) BySweep() (queues []Queue, total proto.Backlog) {
 	for _, id := range slices.Compact(ids) {
 		queues = append(queues, p.newQueue(id, builds[id], fits[id]))
 	}
-	total = proto.Backlog{Replays: p.replaying.len(), MemoryModels: p.building.len()}
+	total = proto.Backlog{Replays: p.replaying.len(), MemoryModels: p.building.len() + len(p.early)}
 	for g := range p.fits.due.all {
 		if g.fit.Inputs != "" {
 			total.Fits++
@@ -147,10 +147,10 @@ func (w *waiting) settingsOf(c *cohort) string {
 	return w.settings[c]
 }
 
-// listBuilds returns the families whose models are due, by the sweeps that have unfinished cells in them. If none
+// listBuilds returns the models that are due, by the sweeps that have unfinished cells in their families. If none
 // has, the sweeps of the largest recording stand in.
-func (p *Planner) listBuilds() map[proto.MatrixID][]*family {
-	builds := map[proto.MatrixID][]*family{}
+func (p *Planner) listBuilds() map[proto.MatrixID][]*Build {
+	builds := map[proto.MatrixID][]*Build{}
 	for f := range p.building.all {
 		var ids []proto.MatrixID
 		for id, cells := range p.waiting.sweeps {
@@ -165,8 +165,11 @@ func (p *Planner) listBuilds() map[proto.MatrixID][]*family {
 			ids = []proto.MatrixID{""}
 		}
 		for _, id := range ids {
-			builds[id] = append(builds[id], f)
+			builds[id] = append(builds[id], f.build)
 		}
+	}
+	for _, early := range p.early {
+		builds[early.sweep] = append(builds[early.sweep], early.build)
 	}
 	return builds
 }
@@ -194,7 +197,7 @@ func (p *Planner) listFits() map[proto.MatrixID][]*group {
 	return fits
 }
 
-func (p *Planner) newQueue(id proto.MatrixID, builds []*family, fits []*group) Queue {
+func (p *Planner) newQueue(id proto.MatrixID, builds []*Build, fits []*group) Queue {
 	q := Queue{Sweep: id, Predict: withoutEvents[Replay](nil), Build: eachBuild(builds), Fit: p.eachReadyFit(fits)}
 	q.Due.MemoryModels = len(builds)
 	q.Ahead.MemoryModels = len(builds)
@@ -234,14 +237,14 @@ func eachReplay(cells ordered[*memo]) iter.Seq2[Replay, int64] {
 	}
 }
 
-func eachBuild(families []*family) iter.Seq2[Build, int64] {
+func eachBuild(builds []*Build) iter.Seq2[Build, int64] {
 	return func(yield func(Build, int64) bool) {
-		for _, f := range families {
+		for _, build := range builds {
 			var events int64
-			for _, in := range f.build.Inputs {
+			for _, in := range build.Inputs {
 				events += in.Trace.Events
 			}
-			if !yield(*f.build, events) {
+			if !yield(*build, events) {
 				return
 			}
 		}

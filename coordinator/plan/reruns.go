@@ -37,7 +37,8 @@ func (f *Groups) seeRerun(r *reruns, before, rec *registry.Record) {
 
 // count adds a record, or takes it out. by is 1 or -1.
 func (r *reruns) count(rec *registry.Record, by int) {
-	if rec == nil || rec.InForce() == rec {
+	// A measurement that a sweep has reopened has replaced the earlier one already.
+	if rec == nil || rec.InForce() == rec || rec.RunsBefore > 0 {
 		return
 	}
 	if old := rec.InForce().Recording(); old != nil {
@@ -45,7 +46,7 @@ func (r *reruns) count(rec *registry.Record, by int) {
 	}
 }
 
-// awaitsReruns reports whether the group's check runs would rest on a recording that is being replaced.
+// awaitsReruns reports whether the group's formulas or check runs would rest on a result that is being replaced.
 func (g *group) awaitsReruns() bool {
-	return g.fit.Sweep != nil && g.cohort.reruns.replaced[g.fit.Group.Torch] > 0
+	return g.wouldLoseCells || (g.fit.Sweep != nil && g.cohort.reruns.replaced[g.fit.Group.Torch] > 0)
 }

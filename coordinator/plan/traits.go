@@ -54,7 +54,7 @@ func traitsOf(rec *registry.Record) traits {
 	modelled := modelled(rec.Cell)
 	run := rec.Recording()
 	f := traits{
-		shares: modelled && !rec.IsCheck() && !rec.MustRecord() && rec.Search.Strategy == proto.StrategyPredict && rec.Cell.QuotaKind == proto.QuotaAllocator,
+		shares: modelled && mayShare(rec),
 		able:   modelled && rec.Settled == nil && run == nil,
 	}
 	if f.isCheck = rec.IsCheck(); f.isCheck {
@@ -79,6 +79,12 @@ func traitsOf(rec *registry.Record) traits {
 		f.refusedBy = p.Program
 	}
 	return f
+}
+
+// mayShare reports whether a cell may be predicted from others. A check run never may, even if a matrix has its size.
+func mayShare(rec *registry.Record) bool {
+	isPredictable := rec.Search.Strategy == proto.StrategyPredict && rec.Cell.QuotaKind == proto.QuotaAllocator
+	return isPredictable && rec.Check == nil && !rec.MustRecord()
 }
 
 func isRecordingOut(rec *registry.Record) bool {

@@ -15,15 +15,21 @@ type AddCheck struct {
 	Strategy proto.Strategy `json:"strategy"`
 	// TestsSince is that of the Record.
 	TestsSince uint64 `json:"tests_since_index,omitempty"`
+	// JoinsCell says that another sweep has a cell of this size, whose runs are to serve as the check run.
+	JoinsCell bool `json:"joins_cell,omitempty"`
 }
 
-// addChecksLocked makes a record for each check run, and reports whether it made any. It skips
-// cells that are known, and sweeps that were cancelled while the formulas were being fitted.
+// addChecksLocked makes a record for each check run, and reports whether it made any. It skips cells that are known,
+// unless the check run may join them, and sweeps that were cancelled while the formulas were being fitted.
 func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added bool) {
 	for _, add := range checks {
 		cells, ids := canonicalCells([]proto.Cell{add.Cell})
 		key, known := Key{Origin: origin, Cell: ids[0]}, m.v.Sweeps[add.Check.Sweep]
-		if known == nil || known.Cancelled || known.Origin != origin || m.v.Records.Get(key) != nil {
+		if known == nil || known.Cancelled || known.Origin != origin {
+			continue
+		}
+		if record := m.v.Records.Get(key); record != nil {
+			added = m.joinCheckLocked(record, add) || added
 			continue
 		}
 		m.updateSweepLocked(known.ID, func(s *Sweep) { s.Checks = append(slices.Clip(s.Checks), key.Cell) })
@@ -156,7 +162,7 @@ func (v View) CheckProgress(sweep *Sweep) (p proto.CheckProgress, left []StackCe
 		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
 		switch {
 		case r == nil: // retracted
-		case r.Settled == nil && r.IsCheck():
+		case r.IsOpenCheck():
 			p.Left++
 			at := slices.IndexFunc(left, func(s StackCells) bool { return s.GPU == r.Cell.GPU && s.Driver == r.Cell.Driver })
 			if at < 0 {

@@ -12,7 +12,8 @@ type Feature string
 
 // The features that other code asks for. The rest have their names only in the table.
 const (
-	FeatureSettling Feature = "whether training has settled"
+	FeatureSettling     Feature = "whether training has settled"
+	FeatureJoinedChecks Feature = "test runs that join another sweep's cells"
 )
 
 // feature is an entry of the table. Any of its functions may be nil.

@@ -26,4 +26,5 @@ var features = []feature{
 		drop:      dropSettingsUse,
 		inRun:     func(r *Run) bool { return r.Meters.SettingsUse != "" },
 	},
+	{name: FeatureJoinedChecks, format: 15, inCommand: hasJoinedChecks, drop: dropJoins},
 }

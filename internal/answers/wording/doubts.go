@@ -99,6 +99,14 @@ func Untested() warning.Warning {
 		"sweep the sizes that you need with search.certify: edges, or submit the matrix with a higher search.checks")
 }
 
+// BeingTested takes the place of Untested while the job's test runs at other sizes are under way.
+func BeingTested() warning.Warning {
+	w := warning.New(warning.Untested, "no run has tested this range of sizes yet, so a job may need more: "+
+		"wait for the fit and its test runs, which are under way")
+	w.Explains = Untested().Reason
+	return w
+}
+
 // OnlyRecorded takes the place of Untested for a size whose cell has not had its test runs.
 func OnlyRecorded() warning.Warning {
 	w := warning.New(warning.Untested, "this size has been recorded but not tested, so a job may need more: "+

@@ -220,7 +220,7 @@ func (x *Index) readLocked(view registry.View, newest *registry.Record) *Fact {
 	if newest == nil || newest.Recheck != nil {
 		return nil
 	}
-	f := Read(newest)
+	f := Read(view.WithLastResult(newest))
 	f.Traits.gpu = f.Measurement.Likeness(x.eras)
 	f.Traits.lacksTestRuns = f.lacksTestRuns(view.Settlements[newest.Key])
 	f.visits = x.Visits

@@ -24,6 +24,14 @@ func (k *Knowledge) HasTested(fit *Fit, piece proto.Coefficients) bool {
 	return withJumps == nil || withJumps.Index <= fit.LastFitted
 }
 
+// IsBeingTested reports whether a fit for the job's settings has begun, and its rounds of check runs have not ended.
+func (k *Knowledge) IsBeingTested() bool {
+	return slices.ContainsFunc(k.Fits(), func(fit *Fit) bool {
+		isOwn := fit.Key.QuotaKind == k.Kind && k.UsesTorch(fit.Group().Torch)
+		return isOwn && (fit.IsDraft() || fit.survey().IsNewerThanFit)
+	})
+}
+
 // HasModelsOf reports whether the job's answers still come from the memory models that a fit has tested.
 func (k *Knowledge) HasModelsOf(fit *Fit) bool {
 	return slices.Equal(k.ListModelDigests(), fit.programs())

@@ -58,6 +58,9 @@ func correctAdvice(q *boundary.Query, doubts warning.List) warning.List {
 		if hasUnsweptSettings && doubt.Reason == wording.Untested().Reason {
 			return wording.UnsweptSettings()
 		}
+		if doubt.Message == wording.Untested().Message && q.IsBeingTested() {
+			return wording.BeingTested()
+		}
 		return doubt
 	})
 }

@@ -32,11 +32,13 @@ func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
 		if quota, basis, err := f.answers.QuotaForCheck(pick.Size); err == nil {
 			check := proto.Check{Sweep: f.Sweep.ID, Round: round, Why: pick.Why, Cap: quota}
 			check.Estimated = basis == answer.BasisNeighbour && !f.answers.Models.IsOutdone()
+			cell := f.cellAt(pick.Size)
 			checks = append(checks, registry.AddCheck{
-				Cell:       f.cellAt(pick.Size),
+				Cell:       cell,
 				Check:      check,
 				Strategy:   f.chooseStrategy(),
 				TestsSince: f.answers.OldestRun(),
+				JoinsCell:  f.findRecord(cell) != nil,
 			})
 		}
 	}
@@ -62,10 +64,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, lists.Keep(f.Related, f.settlesItsSize)) {
 		isKnown[sizeOf(rec)] = true
 	}
-	g.Usable = func(size facts.Size) bool {
-		// The registry adds no check run for a cell that it has, even if that was cancelled.
-		return !isKnown[size] && f.fitsCard(size) && f.findRecord(f.cellAt(size)) == nil
-	}
+	g.Usable = func(size facts.Size) bool { return !isKnown[size] && f.fitsCard(size) && f.isFree(size) }
 	vouched := f.answers.Vouched()
 	// No check runs are added to vouch for the sizes of a sweep that wants none.
 	wanted := proto.Domain{SeqLen: proto.Range{1, f.Largest.SeqLen}, Batch: proto.Range{1, f.Largest.Batch}}
@@ -82,6 +81,13 @@ func (f *Fit) describeChecks() checkruns.Group {
 	g.Jumps = f.describeJumps(wanted)
 	g.MayHaveSteps = !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel
 	return g
+}
+
+// isFree reports whether the registry would take a check run of some size. It takes none for a cell that it has, even
+// if that was cancelled, unless another sweep has yet to run it.
+func (f *Fit) isFree(size facts.Size) bool {
+	record := f.findRecord(f.cellAt(size))
+	return record == nil || (record.CanBecomeCheck() && f.view.CanStore(registry.FeatureJoinedChecks))
 }
 
 // settlesItsSize reports whether a recorded cell makes a check run of its size useless. A recording that cannot be

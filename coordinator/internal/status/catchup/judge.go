@@ -72,12 +72,16 @@ type prospects struct {
 	// hasResult says that one of its cells has, and hasHosts that some GPU of its target can run the job.
 	hasResult, hasHosts bool
 	awaitsFirstResult   bool
+	// fitsCard says that one of its cells with a result does not fill the card of some GPU model.
+	fitsCard bool
 	// failed counts the cells of its newest sweep that have failed.
 	failed int
 	// lastingDoubts are the warnings of its answers on the GPU models where the job is at rest. On the others, they may
 	// pass by themselves.
 	lastingDoubts    warning.List
 	hasPassingDoubts bool
+	// awaited names the other matrices whose runs have to end before they can.
+	awaited []string
 	// refusals are those of the lasting doubts that hold at one of its own sizes.
 	refusals warning.List
 	// isOutdated says that its job has changed since, and that there was no time to judge it again.
@@ -96,7 +100,7 @@ type lag struct {
 	gaps []gap
 	// outdated has the job's cells on this model, of all sweeps.
 	outdated []outdatedCell
-	// isInWork says that some cell, check run or fit of the job is unfinished on this model.
+	// isInWork says that some cell, check run or fit of the job is unfinished on this model and its drivers.
 	isInWork bool
 	// hasOddGPU says that a GPU of this model differs from the others.
 	hasOddGPU bool
@@ -131,8 +135,8 @@ type jobJudge struct {
 	// isExpected has the places that have a result somewhere, or that only lack one because they were given up.
 	isExpected map[place]bool
 	formulas   map[formulaKey]formula
-	// isInWork has the GPU models with an unfinished cell, check run or fit, and isRunning the places with such a cell.
-	isInWork  map[string]bool
+	// work has the pools with an unfinished cell, check run or fit, and isRunning the places with such a cell.
+	work      map[pool]*work
 	isRunning map[place]bool
 	// drivers are those that it asks about. narrowed has the judges that ask about fewer than all.
 	drivers  []string
@@ -181,21 +185,6 @@ func (j *jobJudge) countFailedCells(s *registry.Sweep) int {
 	}))
 }
 
-// noteWork takes the GPU models on which the job's formulas are being fitted.
-func (j *jobJudge) noteWork(fitting []string) {
-	j.isInWork = map[string]bool{}
-	j.isRunning = map[place]bool{}
-	for _, model := range fitting {
-		j.isInWork[model] = true
-	}
-	for _, r := range j.records {
-		if r.Settled == nil {
-			j.isInWork[r.Cell.GPU] = true
-			j.isRunning[placeOf(r.Cell)] = true
-		}
-	}
-}
-
 // listAskedCells returns the cells of each request, without those that were retracted.
 func (j *jobJudge) listAskedCells() map[*request][]proto.Cell {
 	asked := map[*request][]proto.Cell{}
@@ -237,12 +226,15 @@ func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, out
 			l.gaps = append(l.gaps, g)
 		}
 	}
-	l.isInWork = j.isInWork[l.model]
+	pending := j.listWork(onModel)
+	l.isInWork = len(pending) > 0
 	l.doubts = j.listDoubts(expected, l).With(j.doubtUntestedCaps(expected, l)...)
 	w.hasHosts = true
 	all := j.listAllDoubts(expected, l.model).With(l.doubts...)
-	if l.isInWork {
+	w.fitsCard = w.fitsCard || len(j.groupBySettings(expected, l.model)) > 0
+	if mayPass, others := findAwaited(w.request, pending, all); mayPass {
 		w.hasPassingDoubts = w.hasPassingDoubts || len(all) > 0
+		w.awaited = lists.AddNew(w.awaited, others...)
 	} else {
 		w.lastingDoubts = w.lastingDoubts.With(all...)
 		w.refusals = w.refusals.With(j.findRefusals(expected, l.model, all)...)

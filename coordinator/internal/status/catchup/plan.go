@@ -20,6 +20,10 @@ type Plan struct {
 	// IsIncomplete says that the work was stopped before every job had been looked at once.
 	IsIncomplete bool
 
+	// hasStaleJobs says that some job has changed since it was looked at, and that there was no time to do so again.
+	hasStaleJobs bool
+	// index is the raft index up to which the plan knows the sweeps.
+	index uint64
 	// refused are the other matrices that have no trusted answer for some of their own sizes.
 	refused []Matrix
 	// due are the sweeps to start, and retries the same with the cells that have been tried since the last change.
@@ -103,6 +107,7 @@ func (p *Plan) NextOn(origin proto.Origin, gpu, driver string) (next health.Next
 // makePlan sums up the last judgement of each job.
 func (j *judge) makePlan(jobs []*job) *Plan {
 	p := &Plan{
+		index:     j.View.AppliedIndex,
 		dismissed: map[matrixName]bool{},
 		standings: map[matrixName]health.Standing{},
 		reasons:   map[matrixName][]Reason{},
@@ -110,6 +115,7 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 	byName := map[matrixName][]*wish{}
 	for _, of := range jobs {
 		p.IsIncomplete = p.IsIncomplete || !of.isJudged
+		p.hasStaleJobs = p.hasStaleJobs || !of.isCurrent
 		for _, w := range of.wishes {
 			w.isOutdated = !of.isCurrent
 			if j.requests.byKey[w.requestKey] == w.request { // or the judgement is from before its sweeps went

@@ -32,11 +32,12 @@ func (p *Plan) Standing(s *registry.Sweep) (_ health.Standing, hasMatrix bool) {
 		return standing, true
 	}
 	standing = health.Standing{Matrix: s.Name, Origin: s.Origin, Unknown: "all its cells were cancelled or retracted"}
-	if s.Cancelled {
-		standing.Unknown = "its sweep was cancelled, so the fleet no longer keeps them up to date"
-	}
-	if p.IsIncomplete {
+	mayHaveMissedIt := p.hasStaleJobs || s.Index > p.index
+	switch {
+	case p.IsIncomplete, mayHaveMissedIt && !s.Cancelled:
 		standing.Unknown = notLookedAtYet
+	case s.Cancelled:
+		standing.Unknown = "its sweep was cancelled, so the fleet no longer keeps them up to date"
 	}
 	return standing, true
 }
@@ -61,10 +62,22 @@ func describeStanding(wishes []*wish, behind []Reason, isDismissed bool) health.
 		s.Command = submitAgainCommand
 	case !some(func(w *wish) bool { return w.hasHosts }):
 		s.Unknown = "the fleet knows no GPU that can run its job"
+	case !some(func(w *wish) bool { return w.fitsCard }):
+		s.Causes = []string{describeOversized(wishes)}
+		s.Advice = "give the matrix smaller sizes or settings that save memory, and run"
+		s.Command = submitAgainCommand
 	default:
 		return describeOtherDoubts(s, wishes)
 	}
 	return s
+}
+
+// describeOversized is the cause for a matrix whose only results are runs that have filled the card.
+func describeOversized(wishes []*wish) string {
+	if countFailed(wishes) > 0 {
+		return "none of its cells has an answer: some have failed, and none of the others fits the GPU"
+	}
+	return "none of its cells fits the GPU: they ran out of memory without a cap"
 }
 
 // describeBehind gives the causes of cluster status, and the step that ends most of them. Any other cause keeps its
@@ -119,6 +132,7 @@ func adviseOn(r Reason) (advice, command string) {
 // describeOtherDoubts is for a matrix that is not behind. Its answers may be untested all the same.
 func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 	var lasting warning.List
+	var awaited []string
 	isInWork := false
 	last := findLastRequest(wishes)
 	for _, w := range wishes {
@@ -128,6 +142,7 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 			lasting = lasting.With(w.lastingDoubts...)
 		}
 		isInWork = isInWork || w.hasPassingDoubts
+		awaited = lists.AddNew(awaited, w.awaited...)
 	}
 	switch {
 	case len(lasting) > 0:
@@ -135,7 +150,7 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 		s.Advice, s.Command = adviseOnDoubts(lasting)
 	case isInWork:
 		s.Causes = []string{"some of its sizes have not been tested yet"}
-		s.Advice = waitAdvice
+		s.Advice = adviseToWaitFor(awaited)
 	case slices.ContainsFunc(wishes, func(w *wish) bool { return w.isOutdated }):
 		s.Unknown = notLookedAtYet
 	default:
@@ -143,6 +158,15 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 		s.Failed = countFailed(wishes)
 	}
 	return s
+}
+
+// adviseToWaitFor takes the other matrices whose runs have to end first, if there are any.
+func adviseToWaitFor(others []string) string {
+	const mostNamed = 3
+	if len(others) == 0 {
+		return waitAdvice
+	}
+	return "wait for the runs of " + lists.JoinFirst(others, mostNamed) + ", after which the job is fitted again"
 }
 
 // listDoubtsAboutJob returns those that end when either the job or its matrix is changed.

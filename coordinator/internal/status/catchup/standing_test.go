@@ -106,6 +106,19 @@ func TestNoRemeasureIsAdvisedWhereNoAgentCanEnforceTheQuota(t *testing.T) {
 	expectAdvice(t, f, wording.CannotEnforce(proto.QuotaAllocator))
 }
 
+func TestASweepThatThePlanHasNotSeenIsNotCalledCancelled(t *testing.T) {
+	before := newFleet(change{}, func(*proto.AgentInfo) {})
+	after := newFleet(change{more: []viewtest.Cell{viewtest.Measured(50, 500)}}, func(*proto.AgentInfo) {})
+	after.Stop = func() bool { return true }
+	submitted := &registry.Sweep{ID: "large", Name: "large", Origin: viewtest.Origin}
+
+	var tracker Tracker
+	tracker.Plan(before)
+	if standing, _ := tracker.Plan(after).Standing(submitted); standing.Unknown != notLookedAtYet {
+		t.Errorf("the standing is %+v", standing)
+	}
+}
+
 func TestTheFindingOfAnUnmeasuredDriverTakesTheStandingsStep(t *testing.T) {
 	f := newFleet(upgrade(), func(a *proto.AgentInfo) { a.State = proto.AgentOffline })
 	next := new(Tracker).Plan(f).NextOn(viewtest.Origin, viewtest.Model, newDriver)

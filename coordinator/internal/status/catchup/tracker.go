@@ -87,8 +87,8 @@ func (k jobKey) compare(other jobKey) int {
 type job struct {
 	key     jobKey
 	records map[registry.Key]*registry.Record
-	// fitting has the GPU models on which its formulas are being fitted.
-	fitting []string
+	// fitting has the GPU models and drivers for which its formulas are being fitted.
+	fitting []pool
 	// hasWithheld says that one of its runs has looked up a variable in vain.
 	hasWithheld bool
 	// wishes are those of the last judgement. isJudged says that there was one, and isCurrent that it still holds.
@@ -171,11 +171,11 @@ func (t *Tracker) followLocked(f Fleet) (hasChanged bool) {
 
 // followFitsLocked notes which jobs wait for a fit, and reports whether that has changed for any.
 func (t *Tracker) followFitsLocked(missing []proto.MissingFormula) (hasChanged bool) {
-	fitting := map[jobKey][]string{}
+	fitting := map[jobKey][]pool{}
 	for _, m := range missing {
 		if m.Reason == proto.MissingFitting {
 			key := jobKeyOf(m.Origin, m.Group)
-			fitting[key] = lists.AddNew(fitting[key], m.Group.GPU)
+			fitting[key] = lists.AddNew(fitting[key], pool{m.Group.GPU, m.Group.Driver})
 		}
 	}
 	for key, j := range t.jobs {

@@ -6,6 +6,7 @@ package sweepstate
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -26,10 +27,13 @@ type sweptGroups struct {
 	index uint64
 	cells int
 	keys  map[registry.GroupKey]bool
+	// ended is the raft index at which its last cell settled, or 0 if that has not been seen yet.
+	ended uint64
 }
 
 // Awaited returns, for each sweep, those of the formulas being fitted that it waits for. A sweep has had its formulas
-// if they were fitted before a newer sweep of the same group began, and so it stays finished during later fits.
+// if a fit has finished after its own cells, and before those of another sweep of the same group. So it stays finished
+// during the other sweep's fit.
 func (t *Tracker) Awaited(v registry.View, missing []proto.MissingFormula) map[proto.MatrixID][]proto.MissingFormula {
 	fitting := lists.Keep(missing, func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting })
 	if len(fitting) == 0 {
@@ -40,17 +44,19 @@ func (t *Tracker) Awaited(v registry.View, missing []proto.MissingFormula) map[p
 	awaited := map[proto.MatrixID][]proto.MissingFormula{}
 	for _, formula := range fitting {
 		key := keyOf(formula.Group, formula.QuotaKind, formula.Origin)
-		var newest, lastFit uint64
-		for _, sweep := range sweeps[key] {
-			newest = max(newest, sweep.Index)
+		ends := lists.Map(sweeps[key], func(sweep *registry.Sweep) uint64 { return t.findEnd(v, sweep) })
+		var lastEnd, lastFit uint64
+		for _, end := range ends {
+			lastEnd = max(lastEnd, end)
 		}
 		for _, index := range revisions[key] {
-			if index < newest {
+			if index < lastEnd {
 				lastFit = max(lastFit, index)
 			}
 		}
-		for _, sweep := range sweeps[key] {
-			if sweep.Index > lastFit {
+
+		for i, sweep := range sweeps[key] {
+			if ends[i] > lastFit {
 				awaited[sweep.ID] = append(awaited[sweep.ID], formula)
 			}
 		}
@@ -109,7 +115,32 @@ func (t *Tracker) groupsOf(v registry.View, sweep *registry.Sweep) map[registry.
 	return keys
 }
 
-// listRevisions returns the raft indexes of each group's revisions.
+// findEnd returns the raft index at which a sweep had all of its cells, or the largest number if it still lacks one.
+func (t *Tracker) findEnd(v registry.View, sweep *registry.Sweep) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	known, isKnown := t.groups[sweep.ID]
+	if known.ended > 0 && known.ended <= v.AppliedIndex {
+		return known.ended
+	}
+
+	end := sweep.Index
+	for _, id := range sweep.Cells {
+		settled := v.RecordOf(sweep, id).Settled
+		if settled == nil {
+			return math.MaxUint64
+		}
+		end = max(end, settled.Index)
+	}
+
+	if isKnown {
+		known.ended = end
+		t.groups[sweep.ID] = known
+	}
+	return end
+}
+
+// listRevisions returns the raft indexes of each group's revisions, without the drafts.
 func listRevisions(v registry.View) map[registry.GroupKey][]uint64 {
 	indexes := map[registry.GroupKey][]uint64{}
 	for key, newest := range v.Coefficients {
@@ -118,7 +149,9 @@ func listRevisions(v registry.View) map[registry.GroupKey][]uint64 {
 		}
 		anyTorch := registry.AnyTorchKey(newest.Models[0])
 		for _, set := range v.Revisions(key) {
-			indexes[anyTorch] = append(indexes[anyTorch], set.Index)
+			if !set.IsDraft() {
+				indexes[anyTorch] = append(indexes[anyTorch], set.Index)
+			}
 		}
 	}
 	return indexes

@@ -13,3 +13,8 @@ func TestOracleWithMoreHistories(t *testing.T) {
 func TestOracleWithMoreShortHistories(t *testing.T) {
 	playScripts(t, drawShortScript, *firstHistory+quickOracleHistories, 20)
 }
+
+// TestOracleWithMoreNeighbours goes on where TestOracleWithNeighbours ends.
+func TestOracleWithMoreNeighbours(t *testing.T) {
+	playScripts(t, drawNeighbourScript, *firstHistory+1, 5)
+}

@@ -54,10 +54,8 @@ type action struct {
 	weight int
 	// changesJob leaves it out of the histories of a steady job.
 	changesJob bool
-	// keepsTrust says that no answer may lose its trust by it.
-	keepsTrust bool
-	// isNewTeam says that it only adds a sweep, so that no answer may lose its trust even while that runs.
-	isNewTeam bool
+	// trust says what it may do to the answers that are trusted.
+	trust trustEffect
 	// do takes the step, and says in plain words what it did. It returns "" if there was nothing to do.
 	do func(*oracle) string
 }
@@ -104,6 +102,8 @@ type oracle struct {
 	isAtRest      bool
 	// undisturbed are the answers that must stay trusted after every command.
 	undisturbed lastingTrust
+	// isForgetting says that a matrix is being submitted with --remeasure --again.
+	isForgetting bool
 	verdicts
 	// rejected is the first fault. It is kept, because the leader catches a panic in its background work.
 	rejected rejection
@@ -177,19 +177,12 @@ func (o *oracle) tell(text string) {
 
 func (o *oracle) take(step scriptStep) {
 	o.choice = rand.New(rand.NewPCG(step.seed, 4))
-	var trusted lastingTrust
-	if step.action.keepsTrust && step.work == untilAtRest {
-		trusted = o.listLastingTrust()
-	}
-	// The runs of a new sweep may show a jump, and so contradict an answer.
-	if isSmooth := o.Toy.Jump == (toyfleet.Jump{}); step.action.isNewTeam && isSmooth {
-		o.undisturbed = o.listLastingTrust()
-	}
+	trusted := o.expectTrust(step)
 	o.isAtRest = false
 	o.tell(step.action.do(o))
 	o.checkSafety(thoroughly)
 	o.work(step.work)
-	o.undisturbed = lastingTrust{}
+	o.checkTrustLasts(o.undisturbed)
 	o.checkTrustLasts(trusted)
 }
 
@@ -231,7 +224,7 @@ func (o *oracle) followCommand(command registry.Command, before registry.View) {
 	o.followTruth(command, before)
 	if command.Issue == nil {
 		o.checkSafety(briefly)
-		o.checkTrustLasts(o.undisturbed)
+		o.checkTrustAfter(command)
 	}
 }
 

@@ -352,6 +352,7 @@ func (o *oracle) checkTrustLasts(trusted lastingTrust) {
 
 // checkRecovery checks properties 4, 5, 8 and 10, once the world has stopped changing.
 func (o *oracle) checkRecovery() {
+	o.undisturbed = lastingTrust{}
 	o.calmDown()
 	o.healStore()
 	o.work(untilAtRest)

@@ -19,10 +19,13 @@
 //  5. Whoever does what the warnings say, at most twice, gets trusted answers. A smooth job needs no more than the
 //     default check runs for that, whatever other teams sweep.
 //  6. A steady job never gets an increase.
-//  7. No size loses its trust through another sweep, a new leader or the removal of a sweep that was measured
-//     again. A smooth job keeps it even while a new team's sweep runs. A piece of a formula whose sizes have all run
-//     is exempt, since a fit may join it with untested ones. So is a matrix with fewer check runs than the default if
-//     the sweep has shown a new jump: that contradicts the memory model, and each side needs check runs of its own.
+//  7. No size loses its trust through a new leader or through anything that operators can do, not even for a moment:
+//     submitting, cancelling, measuring again, and every other operation of the API. Only those are exempt that
+//     withdraw evidence, restore a backup, or check or forget GPUs. Removing a sweep that was measured again, and
+//     "--remeasure --again" where it deletes check runs, may take the trust until the fleet is at rest. So may any run
+//     of a job with jumps. A piece of a formula whose sizes have all run is exempt, since a fit may join it with
+//     untested ones. So is a matrix with fewer check runs than the default if a sweep has shown a new jump: that
+//     contradicts the memory model, and each side needs check runs of its own.
 //  8. After "--remeasure --again", answers lie at most 10 % above those of a fresh fleet. For a job with noise or
 //     jumps, that holds at the swept sizes that have run.
 //  9. At rest, "cluster status" lists exactly the matrices whose answers are out of date or miss a GPU.

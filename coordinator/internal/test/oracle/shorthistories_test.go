@@ -14,8 +14,8 @@ import (
 // so a short one consists of nothing else.
 
 var (
-	addJump     = &action{do: (*oracle).addJump}
-	submitRival = &action{operation: "submit", keepsTrust: true, isNewTeam: true, do: (*oracle).submitRival}
+	addJump     = &action{trust: endsTrust, do: (*oracle).addJump}
+	submitRival = &action{operation: "submit", do: (*oracle).submitRival}
 )
 
 // drawShortScript returns a history with a first matrix, and then in any order a second one, a change of torch, and

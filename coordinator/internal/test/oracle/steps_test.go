@@ -21,10 +21,11 @@ import (
 )
 
 var (
-	submitNew   = &action{operation: "submit", weight: 14, keepsTrust: true, isNewTeam: true, do: (*oracle).submitNew}
-	submitAgain = &action{operation: "submit", weight: 10, keepsTrust: true, do: (*oracle).submitAgain}
+	submitNew   = &action{operation: "submit", weight: 14, do: (*oracle).submitNew}
+	submitAgain = &action{operation: "submit", weight: 10, do: (*oracle).submitAgain}
+	cancelOne   = &action{operation: "cancel", weight: 4, do: (*oracle).cancelOne}
 
-	remeasureOutdated = &action{operation: "submit", weight: 3, keepsTrust: true, do: (*oracle).remeasureOutdated}
+	remeasureOutdated = &action{operation: "submit", weight: 3, do: (*oracle).remeasureOutdated}
 )
 
 // operatorActions has every write operation of the API.
@@ -32,27 +33,27 @@ var operatorActions = []*action{
 	submitNew,
 	submitAgain,
 	remeasureOutdated,
-	{operation: "submit", weight: 1, keepsTrust: true, do: (*oracle).replacePolicy},
-	{operation: "cancel", weight: 4, do: (*oracle).cancelOne},
-	{operation: "repeat", weight: 1, keepsTrust: true, do: (*oracle).repeatCells},
-	{operation: "acknowledge", weight: 1, keepsTrust: true, do: (*oracle).acknowledgeOne},
-	{operation: "dismiss", weight: 3, keepsTrust: true, do: (*oracle).dismissOne},
-	{operation: "submit", weight: 3, keepsTrust: true, do: (*oracle).checkQuietNight},
-	{operation: "import", weight: 1, keepsTrust: true, do: (*oracle).importFormula},
+	{operation: "submit", weight: 1, do: (*oracle).replacePolicy},
+	cancelOne,
+	{operation: "repeat", weight: 1, do: (*oracle).repeatCells},
+	{operation: "acknowledge", weight: 1, do: (*oracle).acknowledgeOne},
+	{operation: "dismiss", weight: 3, do: (*oracle).dismissOne},
+	{operation: "submit", weight: 3, do: (*oracle).checkQuietNight},
+	{operation: "import", weight: 1, do: (*oracle).importFormula},
 	{operation: "report", weight: 1, do: (*oracle).reportFailure},
-	{operation: "retract", weight: 3, do: (*oracle).retractOne},
-	{operation: "retract", weight: 3, do: (*oracle).removeOne},
-	{operation: "retract", weight: 2, keepsTrust: true, do: (*oracle).removeSuperseded},
-	{operation: "retract", weight: 5, changesJob: true, do: (*oracle).takeBackWrongSweep},
-	{operation: "check-gpus", weight: 1, do: (*oracle).checkAllGPUs},
+	{operation: "retract", weight: 3, trust: endsTrust, do: (*oracle).retractOne},
+	{operation: "retract", weight: 3, trust: endsTrust, do: (*oracle).removeOne},
+	{operation: "retract", weight: 2, trust: suspendsTrust, do: (*oracle).removeSuperseded},
+	{operation: "retract", weight: 5, changesJob: true, trust: endsTrust, do: (*oracle).takeBackWrongSweep},
+	{operation: "check-gpus", weight: 1, trust: endsTrust, do: (*oracle).checkAllGPUs},
 	{operation: "drain", weight: 1, do: (*oracle).drainOne},
-	{operation: "forget", weight: 1, do: (*oracle).forgetOffline},
-	{operation: "heal", weight: 1, do: (*oracle).healStore},
-	{operation: "collect", weight: 1, keepsTrust: true, do: (*oracle).collectGarbage},
-	{operation: "confirm-backup", weight: 2, keepsTrust: true, do: (*oracle).takeBackup},
-	{operation: "restore", weight: 2, do: (*oracle).restoreBackup},
-	{operation: "join", weight: 1, keepsTrust: true, do: (*oracle).joinCoordinator},
-	{operation: "remove", weight: 1, keepsTrust: true, do: (*oracle).removeCoordinator},
+	{operation: "forget", weight: 1, trust: endsTrust, do: (*oracle).forgetOffline},
+	{operation: "heal", weight: 1, trust: endsTrust, do: (*oracle).healStore},
+	{operation: "collect", weight: 1, do: (*oracle).collectGarbage},
+	{operation: "confirm-backup", weight: 2, do: (*oracle).takeBackup},
+	{operation: "restore", weight: 2, trust: endsTrust, do: (*oracle).restoreBackup},
+	{operation: "join", weight: 1, do: (*oracle).joinCoordinator},
+	{operation: "remove", weight: 1, do: (*oracle).removeCoordinator},
 }
 
 // listOperations returns the ids of the operations that the oracle's histories draw from.
@@ -143,7 +144,9 @@ func (o *oracle) submitFile(m *oracleMatrix, remeasure, again bool) proto.Matrix
 	}
 	o.tell(text)
 	o.matrices = lists.AddNew(o.matrices, m)
+	o.isForgetting = remeasure && again
 	id := o.SubmitToy(file)
+	o.isForgetting = false
 	o.submitted[id] = m
 	return id
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-var changeTorch = &action{weight: 3, do: (*oracle).changeTorch}
+var changeTorch = &action{weight: 3, trust: endsTrust, do: (*oracle).changeTorch}
 
 // worldActions are the changes that no command makes.
 var worldActions = []*action{
-	{weight: 10, changesJob: true, do: (*oracle).changeWeights},
-	{weight: 5, changesJob: true, do: (*oracle).changeActivations},
-	{weight: 2, changesJob: true, do: (*oracle).changeNoise},
-	{weight: 2, changesJob: true, do: (*oracle).changeHump},
-	{weight: 2, do: (*oracle).changeCrashes},
-	{weight: 1, do: (*oracle).changeWeightsMeter},
-	{weight: 2, do: (*oracle).editScript},
-	{weight: 5, do: (*oracle).changeDriver},
+	{weight: 10, changesJob: true, trust: endsTrust, do: (*oracle).changeWeights},
+	{weight: 5, changesJob: true, trust: endsTrust, do: (*oracle).changeActivations},
+	{weight: 2, changesJob: true, trust: endsTrust, do: (*oracle).changeNoise},
+	{weight: 2, changesJob: true, trust: endsTrust, do: (*oracle).changeHump},
+	{weight: 2, trust: endsTrust, do: (*oracle).changeCrashes},
+	{weight: 1, trust: endsTrust, do: (*oracle).changeWeightsMeter},
+	{weight: 2, trust: endsTrust, do: (*oracle).editScript},
+	{weight: 5, trust: endsTrust, do: (*oracle).changeDriver},
 	changeTorch,
-	{weight: 2, do: (*oracle).changeContext},
-	{weight: 1, do: (*oracle).addSecondModel},
-	{weight: 1, do: (*oracle).addOddGPU},
-	{weight: 1, do: (*oracle).loseTraces},
-	{weight: 2, keepsTrust: true, do: (*oracle).changeLeader},
-	{weight: 1, do: (*oracle).addOldCoordinator},
+	{weight: 2, trust: endsTrust, do: (*oracle).changeContext},
+	{weight: 1, trust: endsTrust, do: (*oracle).addSecondModel},
+	{weight: 1, trust: endsTrust, do: (*oracle).addOddGPU},
+	{weight: 1, trust: endsTrust, do: (*oracle).loseTraces},
+	{weight: 2, do: (*oracle).changeLeader},
+	{weight: 1, trust: endsTrust, do: (*oracle).addOldCoordinator},
 }
 
 // drawJob decides what kind of job the history has.
