@@ -17,7 +17,7 @@ const mostGroupsShown = 6
 // ChooseSweepFormulas returns the formulas that a sweep's status shows, and how many groups it leaves out. Unless
 // explain is set, those are the ones for the plainest settings.
 func ChooseSweepFormulas(r proto.Report, explain bool) (_ Formulas, more int) {
-	sets := formulaset.Split(r.Coefficients)
+	sets := formulaset.Split(dropOthersDoubts(r))
 	f := NewFormulas(sets, explain, WritePeakSums).WithRuns(r.Cells)
 	if explain || len(sets) == 0 {
 		return f, 0
@@ -28,6 +28,27 @@ func ChooseSweepFormulas(r proto.Report, explain bool) (_ Formulas, more int) {
 	})
 	f.families = f.families[:min(len(f.families), mostGroupsShown)]
 	return f, len(sets) - len(f.sets())
+}
+
+// dropOthersDoubts returns a sweep's formulas without the untrusted pieces that lie outside its own sizes. Those come
+// from other sweeps of the job, and say nothing about this one's answers.
+func dropOthersDoubts(r proto.Report) []proto.Coefficients {
+	type settings struct {
+		chunkSize int
+		env       string
+	}
+	spans := map[settings]formulaset.Sizes{}
+	for _, c := range r.Cells {
+		key := settings{c.ChunkSize, proto.EnvString(c.Env)}
+		size := formulaset.Size{SeqLen: c.SeqLen, Batch: c.Batch}
+		spans[key] = formulaset.Sizes{append(spans[key], size.Domain()).Span()}
+	}
+
+	return lists.Keep(r.Coefficients, func(c proto.Coefficients) bool {
+		span := spans[settings{c.Group.ChunkSize, proto.EnvString(c.Group.Env)}]
+		isOutside := len(span) > 0 && len(span.Within(c.Domain)) == 0
+		return !c.IsLimit() || !isOutside || formulaset.IsTrusted(c)
+	})
 }
 
 // DescribeMissing says which formulas a sweep lacks, in one line for each reason, which names the first group that it

@@ -29,6 +29,24 @@ func checkCounts(t *testing.T, text string, counts map[string]int) {
 	}
 }
 
+func TestStatusHasNoDoubtsAboutTheSizesOfOtherSweeps(t *testing.T) {
+	piece := func(from, to int, checked *proto.Checked) proto.Coefficients {
+		return proto.Coefficients{
+			Target:  proto.TargetReserve,
+			Domain:  proto.Domain{SeqLen: proto.Range{from, to}, Batch: proto.Range{1, 1}},
+			Terms:   []proto.Term{{Name: "fixed", Value: 8 << 20}},
+			Checked: checked,
+		}
+	}
+	pieces := []proto.Coefficients{piece(64, 256, &proto.Checked{Runs: 4}), piece(257, 512, nil)}
+
+	for longest, warnings := range map[int]int{256: 0, 300: 1} {
+		cells := []proto.CellReport{{SeqLen: 64, Batch: 1}, {SeqLen: longest, Batch: 1}}
+		text, _ := showSweepFormulas(proto.Report{Cells: cells, Coefficients: pieces}, false)
+		checkCounts(t, text, map[string]int{"64-256": 1, "257-512": warnings, "partly": warnings})
+	}
+}
+
 func TestStatusEndsOnAFormulaForEachGroup(t *testing.T) {
 	r := proto.Report{State: "settled"}
 	terms := []proto.Term{{Name: "fixed", Value: 8 << 20}, {Name: "context", Value: 6 << 20}, {Name: "BL2", Value: 1 << 19}}
