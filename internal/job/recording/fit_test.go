@@ -125,3 +125,14 @@ func TestAdviceFitsTheKindOfJob(t *testing.T) {
 		}
 	}
 }
+
+func TestAReserveThatIsAShareShrinksWithTheCard(t *testing.T) {
+	r, err := holding(t, Hints{}, 3000).WithConf("expandable_segments:True,expandable_segments_reserve:0.4")
+	check(t, err)
+	for usable, want := range map[proto.Bytes]Verdict{6000: No, 8000: Yes} {
+		res := judgeOn(t, r, cards.Card{Name: "another card", Usable: usable * proto.MiB})
+		if res.Fits != want || strings.Contains(res.Why, "expandable_segments_reserve") != (want == No) {
+			t.Errorf("on %d MiB: %s, %s", usable, res.Fits, res.Why)
+		}
+	}
+}
