@@ -35,16 +35,22 @@ func orphans(t *tree, began uint64) ([]process, error) {
 	for _, p := range all {
 		byPID[p.pid] = p
 	}
+	// A warm interpreter in a sandbox lies below its launcher, which adopts what a run leaves.
+	isRunners := map[int]bool{t.hello.PID: true}
+	for at := byPID[t.hello.PID]; at.pid != 0; at = byPID[at.parent] {
+		isRunners[at.pid] = true
+	}
+
 	var left []process
 	for _, p := range all {
-		if p.pid == t.hello.PID || p.zombie {
+		if isRunners[p.pid] || p.zombie {
 			continue
 		}
 		if began == 0 {
 			return nil, errors.New("the start time of the job's process is not known")
 		}
 		ofOlder := false
-		for at := p; at.pid != 0 && at.pid != t.hello.PID; at = byPID[at.parent] {
+		for at := p; at.pid != 0 && !isRunners[at.pid]; at = byPID[at.parent] {
 			ofOlder = ofOlder || at.started < began
 		}
 		if !ofOlder {

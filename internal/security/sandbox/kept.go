@@ -40,6 +40,25 @@ func Keep(prefix string) (*Kept, error) {
 	return &Kept{plan: p}, nil
 }
 
+// DescribeLimits returns a sentence on what jobs will notice of a weaker sandbox on this machine, or "". It is "" also
+// if the machine allows none, since Keep explains that.
+func DescribeLimits() string {
+	kept, err := Keep("fleetctl-trial-")
+	if err != nil {
+		return ""
+	}
+	defer kept.Close() //nolint:errcheck // it is an empty temporary folder
+
+	switch {
+	case kept.plan.Mode == landlockOnly:
+		return "namespaces are forbidden here, so the sandbox runs your job in a copy of its folders: " +
+			"it cannot write to an absolute path that stands in its code, and its ports are open to the network"
+	case kept.plan.NoNetworkNamespace:
+		return "network namespaces are forbidden here, so the sandbox leaves your job's ports open to the network"
+	}
+	return ""
+}
+
 // Close throws away all that the job has changed.
 func (k *Kept) Close() error {
 	k.plan.removeTemporary()
@@ -102,6 +121,10 @@ func (r Run) Argument() string {
 	text, _ := json.Marshal(launch{r.plan, r.named}) // strings and numbers always encode
 	return string(text)
 }
+
+// RefusesAbsolutePaths reports whether the job can write only to paths that are relative, or that it is given. Most
+// other writes then fail with "Permission denied".
+func (r Run) RefusesAbsolutePaths() bool { return r.plan.Mode == landlockOnly }
 
 // RealRoot returns the folder in which the job's processes can read the user's files, as they are outside the sandbox.
 func (r Run) RealRoot() string { return r.plan.fileCopy().originals }

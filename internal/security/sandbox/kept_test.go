@@ -134,6 +134,14 @@ func TestLaunchEndsAsItsCommandDoes(t *testing.T) {
 	})
 }
 
+func TestLaunchAdoptsAndReapsTheJobsOrphans(t *testing.T) {
+	inEachKeptMode(t, func(j keptJob) {
+		j.expect(`orphan=$(sh -c 'sleep 60 >/dev/null 2>&1 & echo $!')
+			[ "$(cut -d ' ' -f 4 /proc/$orphan/stat)" = $PPID ] && echo adopted
+			kill $orphan; timeout 60 sh -c "while [ -e /proc/$orphan ]; do :; done" && echo reaped`, "adopted reaped")
+	})
+}
+
 func TestOnlyAbandonedSandboxesOfOnePrefixAreRemoved(t *testing.T) {
 	folder := makeFolder(t, "/tmp")
 	t.Setenv("TMPDIR", folder)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // launch is what Launch is told of a Run.
@@ -50,13 +52,35 @@ func launchAndWait(args []string) (syscall.WaitStatus, error) {
 	// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
 	cmd.Env = append(os.Environ(), "HF_HUB_OFFLINE=1")
 	box.Apply(cmd)
-	err = cmd.Run()
+	status, err := runAndAdopt(cmd)
 	weaker := box.Close()
-	if cmd.ProcessState == nil {
+	if err != nil {
 		return 0, err
 	}
 	if len(args) == 1 {
 		fmt.Fprint(os.Stdout, weaker)
 	}
-	return cmd.ProcessState.Sys().(syscall.WaitStatus), nil
+	return status, nil
+}
+
+// runAndAdopt runs a command, and becomes the parent of its orphans. The supervisor reads their memory, which Ubuntu's
+// default of kernel.yama.ptrace_scope=1 allows only for descendants.
+func runAndAdopt(cmd *exec.Cmd) (syscall.WaitStatus, error) {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return 0, fmt.Errorf("become a subreaper: %w", err)
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, 0, nil)
+		if err != nil && !errors.Is(err, syscall.EINTR) {
+			return 0, fmt.Errorf("wait for the job: %w", err)
+		}
+		if pid == cmd.Process.Pid {
+			return status, nil
+		}
+	}
 }

@@ -79,7 +79,8 @@ func (s *supervisor) serve() {
 func (s *supervisor) decide(r request) unix.Errno {
 	c := s.calls[slices.IndexFunc(s.calls, func(c call) bool { return c.number == r.number })]
 	if s.gap == "" && r.isUnreadable() {
-		s.gap = "this machine does not let a process read its child's memory, as with kernel.yama.ptrace_scope=2 or 3"
+		s.gap = "this machine does not let it read a process's memory, as with kernel.yama.ptrace_scope=2 or 3, " +
+			"or with 1 for a daemon"
 	}
 	if c.paths == nil {
 		return s.sockets.decide(r, c, s.sharesNetwork())

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 	"github.com/oomfleet/oomfleet/matrix"
 )
 
@@ -68,6 +69,10 @@ for half an hour or a little more, and says every 30 seconds what the process is
 				if err := a.readSubmission(submit, &what); err != nil {
 					return err
 				}
+			}
+			hasOwnJobs := len(commands) > 0 || pythonPath != ""
+			if card.Name != "" && !noSandbox && hasOwnJobs {
+				a.Warn(sandbox.DescribeLimits())
 			}
 			if cfg.Agent == devfleet.AgentGPU {
 				if err := node.InspectMachine(cmd.Context(), a.Err, what.python, pythonPath, cfg.Agents); err != nil {
