@@ -34,6 +34,10 @@ func (r *taskRuns) adoptEnds(
 			return nil, err
 		}
 	}
+	if !r.group.CanShare() {
+		return ends, nil
+	}
+
 	// That is about what it would cost to make a fresh run and a fork here.
 	deadline := time.Now().Add(2 * own.Run.Took)
 	for _, end := range ends {

@@ -148,6 +148,11 @@ class Model:
     is_half = k.Layer.precision == "half"
 run = lambda length: k.attend(length, Model.is_half)
 `,
+	// This package passes attend on.
+	"exports/__init__.py": "",
+	"exports/kernels.py":  "from kernels import attend",
+	"forwarded.py":        "from exports.kernels import attend\nrun = lambda length: attend(length)",
+
 	"slow.py": "import kernels, torch\nkernels.attend = lambda length: torch.hold(length)",
 	"fast.py": "import kernels, torch\nkernels.Layer.run = lambda _, length: torch.hold(length)",
 }
@@ -167,6 +172,7 @@ func TestAJobThatReplacesWhatALaterImportTakesRunsFresh(t *testing.T) {
 		{"if length == 40: kernels.Layer = Layer", "inheriting", "kernels.Layer"},
 		{"kernels.FUSED = length != 40", "flagged", "kernels.FUSED"},
 		{"kernels.Layer.precision = 'full'", "precise", "kernels.Layer.precision"},
+		{"import exports.kernels as e\ne.attend = torch.hold", "forwarded", "exports.kernels.attend"},
 		{"if length == 40: import slow", "importing", "kernels.attend"},
 	} {
 		t.Run(c.patch, func(t *testing.T) {
@@ -187,6 +193,8 @@ func TestAPatchIsForkedWhereItsOrderIsThatOfAFreshRun(t *testing.T) {
 		"import importing\nkernels.attend = torch.hold\nkernels.attend(length)",
 		"kernels.FUSED = False\nimport importing\nkernels.attend(length, kernels.FUSED)",
 		"kernels.Layer = Layer\nimport importing\nkernels.Layer().run(length)",
+		// So load_dataset replaces Path in one of its modules, from which no other takes it.
+		"import exports.kernels as e\ne.attend = torch.hold\nimport importing\ne.attend(length)",
 	} {
 		job := newForkScript(t, patchingScript+script)
 		writeFiles(t, job.site, patchedPackages)

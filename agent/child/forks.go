@@ -155,9 +155,7 @@ func (r *taskRuns) tryFork(ctx context.Context, task proto.Task) (seen observed,
 
 // confirm repeats a fresh run in a fork, and returns that if the two are equal.
 func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) (observed, error) {
-	task := fresh.Task
-	// A library whose threads are gone in a fork waits for them for ever.
-	task.TimeoutSeconds = min(task.TimeoutSeconds, int((time.Minute + 3*fresh.Run.Took).Seconds()))
+	task := repeatOf(fresh)
 	forked, err := r.runForked(ctx, task)
 	if err != nil {
 		return forked, err
@@ -181,18 +179,44 @@ func (r *taskRuns) confirm(ctx context.Context, fresh *forking.Reference) (obser
 	if difference != "" || !forked.describe().IsAboutMemory() {
 		return forked, cannotForkError(describeDifference(task.Cell, cmp.Or(difference, "failed")))
 	}
-	// Forks share what a package has chosen at its import, such as a new folder for each run's files.
-	if len(forked.Files.Left) > 0 {
-		second, err := r.runForked(ctx, task)
-		if err != nil {
-			return forked, err
-		}
-		if difference := forking.FindDifference(forked.describe(), second.describe(), sizeNoise); difference != "" {
-			return forked, cannotForkError(describeDifference(task.Cell, difference) + " after another had left files")
-		}
+	if err := r.checkLeftFiles(ctx, fresh, forked.describe()); err != nil {
+		return forked, err
 	}
 	r.group.Confirm(fresh, forked.describe())
 	return forked, nil
+}
+
+// repeatOf returns the task that repeats a reference in a fork. A library whose threads are gone in a fork waits for
+// them for ever, so it gets little time.
+func repeatOf(fresh *forking.Reference) proto.Task {
+	task := fresh.Task
+	task.TimeoutSeconds = min(task.TimeoutSeconds, int((time.Minute + 3*fresh.Run.Took).Seconds()))
+	return task
+}
+
+// checkLeftFiles returns a cannotForkError if the files of a fork that has equalled a reference change later forks.
+// Those share what a package has chosen at its import, such as a new folder for each run's files.
+func (r *taskRuns) checkLeftFiles(ctx context.Context, fresh *forking.Reference, fork forking.Run) error {
+	repeat := func(task proto.Task, want forking.Run) error {
+		got, err := r.runForked(ctx, task)
+		if err != nil {
+			return err
+		}
+		if difference := forking.FindDifference(want, got.describe(), sizeNoise); difference != "" {
+			return cannotForkError(describeDifference(task.Cell, difference) + " after another had left files")
+		}
+		return nil
+	}
+
+	if fork.HasLeftFiles {
+		if err := repeat(repeatOf(fresh), fork); err != nil {
+			return err
+		}
+	}
+	if other := r.group.FindSecondSize(fresh, fork); other != nil {
+		return repeat(repeatOf(other), other.Run)
+	}
+	return nil
 }
 
 func describeDifference(cell proto.Cell, how string) string {
@@ -223,5 +247,8 @@ func (r *taskRuns) runForked(ctx context.Context, task proto.Task) (observed, er
 }
 
 func (o observed) describe() forking.Run {
-	return forking.Run{Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took, Loads: o.loads}
+	return forking.Run{
+		Evidence: o.Evidence, Allocations: o.DigestAllocations(), Took: o.took, ProcessorTime: o.processorTime,
+		Loads: o.loads, Interpreter: o.interpreter, HasLeftFiles: len(o.Files.Left) > 0,
+	}
 }

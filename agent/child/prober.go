@@ -250,6 +250,9 @@ func (p *Prober) checkHello(event runner.Event) error {
 		case !e.Simulated && p.cfg.Meter == nil:
 			return errors.New("this runner uses a real GPU, but the agent cannot read GPU memory use: start the agent without --sim")
 		}
+		if e.StartsCUDA != "" {
+			p.cfg.Log.Info("an import starts CUDA, so each run makes it anew", "import", e.StartsCUDA)
+		}
 		p.tree.hello = e
 		return nil
 	case *runner.Fault:

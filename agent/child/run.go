@@ -55,7 +55,7 @@ func (p *Prober) runOnce(ctx context.Context, task proto.Task, plan *forking.Pla
 		cutAtRefusal(&seen.Observation)
 	}
 	if p.cfg.Sandbox != nil && task.Cell.Workload.IsUsersOwn() {
-		blameSandbox(&seen.Evidence)
+		blameSandbox(&seen.Evidence, seen.refusesAbsolutePaths)
 	}
 	if seen.mayIncludeOthers() {
 		addMissingContext(&seen.Evidence.Meters, proto.Bytes(p.knownContext.Load()))
@@ -69,23 +69,6 @@ func (p *Prober) runOnce(ctx context.Context, task proto.Task, plan *forking.Pla
 		}
 	}
 	return seen, err
-}
-
-// observed is an observation whose sizes have yet to be checked against the card.
-type observed struct {
-	probe.Observation
-	sampler *sampler
-	// outsideFell is runner.Meters.OutsideFell.
-	outsideFell *int64
-	// took is by the clock, even on a virtual GPU.
-	took  time.Duration
-	loads []forking.Load
-}
-
-// takeMeters copies what the runner or the recorder has read over what was known.
-func (o *observed) takeMeters(from runner.Meters) {
-	mergeMeters(&o.Evidence.Meters, from)
-	o.outsideFell = cmp.Or(from.OutsideFell, o.outsideFell)
 }
 
 // run has the runner or a warm interpreter run a task's workload, or else a command.
@@ -113,6 +96,7 @@ func (p *Prober) run(
 	if r.warm != nil {
 		defer r.warm.rest(p.cfg.Timing.Warm)
 		r.tree = r.warm.tree
+		r.seen.interpreter = r.warm.number
 		err = cmp.Or(err, journal.Write(r.warm.journal))
 	}
 	if err != nil {
@@ -229,7 +213,9 @@ type run struct {
 	// 0 when it could not be read; since is when we heard of it.
 	began uint64
 	since time.Time
-	fault string
+	// queued is nil for a fresh run.
+	queued *queuedTime
+	fault  string
 	// hasNoDevice says that the fault is that torch finds no GPU.
 	hasNoDevice bool
 	// ended says that done or failed came, dirty that a process was started.
@@ -287,6 +273,10 @@ func (r *run) drive(ctx context.Context) error {
 		case errors.Is(err, errTimeout) && !r.dirty:
 			return fmt.Errorf("the runner started no process within %v: it may hang in the driver; look at dmesg and nvidia-smi", r.timing.Start)
 		case errors.Is(err, errTimeout):
+			if owed := r.queued.takeOwed(); owed > 0 {
+				timeout = time.After(owed)
+				continue
+			}
 			r.seen.Evidence.TimedOut = true
 			runner.WriteRequest(r.tree.requests, runner.Request{Op: runner.OpKill, ID: r.id}) //nolint:errcheck // the next timeout tells
 			timeout = time.After(r.timing.Kill)
@@ -315,6 +305,9 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 		r.dirty, r.since = true, time.Now()
 		if p, err := readProcess(e.PID); err == nil {
 			r.began = p.started
+		}
+		if r.warm != nil {
+			r.queued = &queuedTime{read: func() time.Duration { return readQueuedTime(e.PID) }}
 		}
 		r.sampler.start(e.PID)
 	case *runner.Phase:
@@ -360,6 +353,7 @@ func (r *run) exit(e *runner.Exited) error {
 		return errors.New(r.fault)
 	}
 	evidence := &r.seen.Evidence
+	r.seen.processorTime = time.Duration(e.ProcessorSeconds * float64(time.Second))
 	evidence.ExitCode = e.Code
 	evidence.Signal = signalName(e.Signal)
 	if !r.ended && r.dirty && !r.tree.hello.Simulated {

@@ -126,6 +126,7 @@ func (p *Prober) layOutSandbox(ctx context.Context, r *run, plan *forking.Plan) 
 	}
 	box.launcher = append(slices.Clone(p.cfg.Sandbox.Launch), box.Argument())
 	r.sandbox = box
+	r.seen.refusesAbsolutePaths = box.RefusesAbsolutePaths()
 	if r.warm = p.takeWarm(cell.Workload.Name, plan, box); r.warm != nil {
 		return nil
 	}
@@ -218,16 +219,20 @@ func leaveOutOverwritten(seen *probe.Observation) {
 // These are parts of the errors that a job gets from its sandbox.
 var (
 	refusedWrite = lazyregexp.New(`Read-only file system`)
+	deniedWrite  = lazyregexp.New(`(?i)Read-only file system|Permission denied`)
 	refusedCall  = lazyregexp.New(`Network is unreachable|failure in name resolution|couldn't connect to|` +
 		`HF_HUB_OFFLINE|outgoing traffic has been disabled`)
 )
 
 // blameSandbox puts what to do in front of the error of a run that its sandbox has probably ended.
-func blameSandbox(e *proto.Evidence) {
+func blameSandbox(e *proto.Evidence, refusesAbsolutePaths bool) {
 	lines := strings.Split(strings.TrimSpace(e.StderrTail), "\n")
 	failure := cmp.Or(e.Message, lines[len(lines)-1])
 	switch {
 	case e.Phase == "done":
+	case refusesAbsolutePaths && deniedWrite().MatchString(failure):
+		e.Message = "on this machine the sandbox refuses writes to an absolute path in the job's code, " +
+			"so make it relative or an argument, or use --no-sandbox: " + failure
 	case refusedWrite().MatchString(failure):
 		e.Message = "the sandbox refused a write, so name that folder in the command, or use --no-sandbox: " + failure
 	case refusedCall().MatchString(failure):

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -80,6 +81,19 @@ func TestASandboxedJobMovesNoRealInputIntoScratch(t *testing.T) {
 	}
 }
 
+func TestASandboxedJobIsToldWhyItCannotWriteToAFixedPath(t *testing.T) {
+	job := newShellJob(t, "python3 job.py", inSandbox)
+	job.write(t, "job.py", "import os\nos.makedirs('"+t.TempDir()+"/out')")
+	e := job.mustRun(t).Evidence
+	isRefused := strings.Contains(e.StderrTail, "Error")
+	if isRefused != strings.Contains(e.Message, "sandbox") {
+		t.Errorf("the job says %q, and the agent %q", e.StderrTail, e.Message)
+	}
+	if limits := sandbox.DescribeLimits(); strings.Contains(e.StderrTail, "PermissionError") && limits == "" {
+		t.Error("the sandbox names no limit")
+	}
+}
+
 func TestSandboxesGoWithTheirAgent(t *testing.T) {
 	temporary := t.TempDir()
 	job := newShellJob(t, "touch made", inSandbox)
@@ -106,11 +120,33 @@ func TestARunSaysThatItsSandboxHasEndedIt(t *testing.T) {
 	for said, want := range map[string]string{
 		"sh: cannot create /data/out: Read-only file system":    "the sandbox refused a write",
 		"socket.gaierror: Temporary failure in name resolution": "the sandbox has no network",
+		"PermissionError: Permission denied: '/tmp/out'":        "",
 		"a warning: Read-only file system\nout of memory":       "",
 	} {
 		e := proto.Evidence{StderrTail: said + "\n"}
-		if blameSandbox(&e); !strings.HasPrefix(e.Message, want) || (want == "") != (e.Message == "") {
+		if blameSandbox(&e, false); !strings.HasPrefix(e.Message, want) || (want == "") != (e.Message == "") {
 			t.Errorf("%q gives %q", said, e.Message)
 		}
 	}
+}
+
+func TestTheDaemonOfAForkEndsWithIt(t *testing.T) {
+	t.Parallel()
+	inBothPlaces(t, func(t *testing.T, place func(*Config)) {
+		job := newForkScript(t, forkScript+`import subprocess
+subprocess.run(["sh", "-c", "setsid sleep 600 >/dev/null 2>&1 &"], check=True)`, place)
+		job.recordEnds()
+		job.expect(40, "forked")
+
+		tree := job.warm["job"].tree
+		all, err := descendants(tree.cmd.Process.Pid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range all {
+			if !p.zombie && !isBelow(tree.hello.PID, p.pid) {
+				t.Errorf("process %d is still there", p.pid)
+			}
+		}
+	})
 }

@@ -28,6 +28,8 @@ const maxWarm = 3
 type warmRunner struct {
 	tree *tree
 	plan *forking.Plan
+	// number differs for each that the agent has started and forked from, and is not 0.
+	number int
 	// journal is what its imports have noted, condensed. That of each fork begins with it.
 	journal string
 	// imported are the paths that its imports have used. In a sandbox, mounted are those that its forks have used too,
@@ -107,7 +109,7 @@ func (p *Prober) startWarm(ctx context.Context, r *run, plan *forking.Plan) (*wa
 	if err != nil {
 		return nil, err
 	}
-	w := &warmRunner{tree: t, plan: plan, imported: jobwatch.Stamps{CountsEntries: true}}
+	w := &warmRunner{tree: t, plan: plan, number: p.runs + 1, imported: jobwatch.Stamps{CountsEntries: true}}
 	workload := r.task.Cell.Workload.Name
 	p.warm[workload] = w
 	if err = p.awaitWarmHello(ctx, t); err == nil {

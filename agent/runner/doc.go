@@ -19,8 +19,8 @@
 // and reads one Event a line from the runner's file descriptor 3; stdout and stderr are
 // free text, of which the agent keeps the end:
 //
-//	hello    protocol (1), pid, python, torch, transformers, cuda, quota_kinds; a simulated
-//	         runner adds simulated, gpu, driver, uuid, total_bytes
+//	hello    protocol (1), pid, python, torch, transformers, cuda, quota_kinds, starts_cuda;
+//	         a simulated runner adds simulated, gpu, driver, uuid, total_bytes
 //	started  id, pid of the run's process
 //	phase    id, phase (start, load, forward, compare, done), meters (as in proto.Meters, all optional)
 //	trace    id, actions (a letter each: a alloc, r free_requested, f free_completed,
@@ -29,7 +29,7 @@
 //	pools    id, rows, segments: after the trace, what of it lies in private pools
 //	done     id, meters, output_finite, settings, dtypes, seconds, trace_truncated, compared
 //	failed   id, phase, exception, message, traceback, meters, settings, seconds, bad_cell
-//	exited   id, code or signal: always the last event of a run
+//	exited   id, code or signal, processor_seconds: always the last event of a run
 //	fault    id or none, message: the runner itself cannot work; one sentence that says what to do
 //	         no_device is true if torch finds no GPU
 //
@@ -50,6 +50,11 @@
 // library is imported, as backend:cudaMallocAsync is: such a run gets a new interpreter, as does
 // one with a launcher (see ReadAtImport). A job's warm interpreter is a second runner, which has
 // imported that job's packages in the place of the built-in workloads' (see BecomeWarmOption).
+//
+// A fork of a process that has started CUDA's driver cannot use it. So the runner and a warm
+// interpreter both stop before the first import that starts it, and leave that to each fork.
+// If Python starts it before any import, each run gets a new interpreter.
+//
 // The process's fraction is one that torch truncates to the quota's exact bytes; of a quota
 // above what torch counts it is 1, since NVML shows more memory than torch does.
 //

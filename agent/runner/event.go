@@ -78,6 +78,8 @@ type Hello struct {
 	Transformers string   `json:"transformers"`
 	CUDA         string   `json:"cuda"`
 	QuotaKinds   []string `json:"quota_kinds"`
+	// StartsCUDA is the first import that each run makes by itself, because it starts CUDA. It is mostly empty.
+	StartsCUDA string `json:"starts_cuda,omitempty"`
 	Sim
 }
 
@@ -199,6 +201,8 @@ type Exited struct {
 	RunID
 	Code   *int   `json:"code,omitempty"`
 	Signal string `json:"signal,omitempty"`
+	// ProcessorSeconds includes those of the children that the process has waited for. It is 0 if it is not known.
+	ProcessorSeconds float64 `json:"processor_seconds,omitempty"`
 }
 
 func (e *Exited) check() error {

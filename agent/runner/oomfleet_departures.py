@@ -66,6 +66,17 @@ class Attribute(NamedTuple):
     value: object
 
 
+def may_be_source(attribute: Attribute, names: "set[str]") -> bool:
+    """Reports whether a file that uses some names may have got an attribute's value from there.
+
+    Many modules hold a value like pathlib.Path, but the file has it from one that defines it, or that the file names.
+    """
+    is_of_class = isinstance(attribute.namespace, types.MappingProxyType)
+    is_defined_there = getattr(attribute.value, "__module__", None) == attribute.owner
+    is_defined_there = is_defined_there or find_globals(attribute.value) is attribute.namespace
+    return is_of_class or is_defined_there or names.issuperset(attribute.owner.split("."))
+
+
 class SharedModules:
     """Knows which imports of a warm interpreter depend on their place in the job.
 
@@ -79,6 +90,8 @@ class SharedModules:
         self.attributes: dict[int, list[Attribute]] = {}
         # Public attributes with plain values, by their name. That another module holds True too says nothing.
         self.settings: dict[str, list[Attribute]] = {}
+        # The names that each of the present root's files uses.
+        self.names_by_file: dict[str, set[str]] = {}
         # The settings that the present root's files have named so far.
         self.named: list[Attribute] = []
         # For each root, the attributes of earlier ones that it has taken, as with "from x import y".
@@ -89,19 +102,26 @@ class SharedModules:
     def add_code(self, code: types.CodeType) -> None:
         """Call it for each file that an import runs."""
         names = list_top_level_names(code)
+        self.names_by_file.setdefault(code.co_filename, set()).update(names)
         for name in names.intersection(self.settings):
             self.named.extend(found for found in self.settings[name] if found.owner.rpartition(".")[2] in names)
 
     def add_root(self, root: str, installed: "set[str]") -> None:
         """Call it right after the import."""
         added: list[Attribute] = []
+        self.taken[root] = []
         for name in installed.intersection(sys.modules).difference(self.roots):
             self.roots[name] = root
-            added.extend(self.list_attributes(name, getattr(sys.modules[name], "__dict__", {})))
-        classes: list[Any] = [found.value for found in added if is_class(found.value)]
-        held = {id(found.value) for found in added} | {id(base) for found in classes for base in found.__bases__}
-        self.taken[root] = [earlier for key in held for earlier in self.attributes.get(key, ())] + self.named
+            namespace = getattr(sys.modules[name], "__dict__", {})
+            held = self.list_attributes(name, namespace)
+            added.extend(held)
+            names = self.names_by_file.get(namespace.get("__file__", ""), set())
+            self.taken[root].extend(self.list_sources(held, names.union(name.split("."))))  # for relative imports
+        self.taken[root] = list({id(found): found for found in self.taken[root] + self.named}.values())
         self.named = []
+        self.names_by_file.clear()
+
+        classes: list[Any] = [found.value for found in added if is_class(found.value)]
         for found in {id(found): found for found in classes if id(found) not in self.attributes}.values():
             added.extend(self.list_attributes(f"{found.__module__}.{found.__name__}", vars(found)))
         for attribute in added:
@@ -109,6 +129,13 @@ class SharedModules:
                 self.settings.setdefault(attribute.name, []).append(attribute)
             else:
                 self.attributes.setdefault(id(attribute.value), []).append(attribute)
+
+    def list_sources(self, held: "list[Attribute]", names: "set[str]") -> "list[Attribute]":
+        """Returns the attributes of earlier roots from which a module may have its own, or its classes' bases."""
+        values: list[Any] = [found.value for found in held]
+        values += [base for value in values if is_class(value) for base in value.__bases__]
+        earlier = (found for key in set(map(id, values)) for found in self.attributes.get(key, ()))
+        return [found for found in earlier if may_be_source(found, names)]
 
     @staticmethod
     def list_attributes(owner: str, namespace: "collections.abc.Mapping[str, Any]") -> "list[Attribute]":

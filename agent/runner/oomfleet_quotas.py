@@ -13,6 +13,9 @@ from oomfleet_card import VIRTUAL
 def ballast(leave, ready_fd):
     """Takes all of the card but leave bytes through the driver's API, or nothing but a context of its own where leave is 0, and
     holds it until killed."""
+    if VIRTUAL:
+        import torch  # noqa: F401  the virtual driver comes with it, and the runner may have left it to its forks
+
     cuda = ctypes.CDLL("libcuda.so.1")
     context, pointer = ctypes.c_void_p(), ctypes.c_uint64()
     free, total = ctypes.c_size_t(), ctypes.c_size_t()

@@ -21,10 +21,10 @@ import weakref
 from typing import Any, NoReturn
 
 from oomfleet_departures import shared_modules
+from oomfleet_driver import ask_nvml, has_started_driver
+from oomfleet_seeds import unseeded_generators
 
 WARM_OPTION = "--warm"
-# With this, torch.cuda.is_available() asks NVML. Otherwise it starts the driver, which a fork could not use.
-ASK_NVML = "PYTORCH_NVML_BASED_CUDA_CHECK"
 BUFFERED_FILES = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + "/"
 
@@ -40,15 +40,6 @@ def find_script_folder(target: "list[str]") -> "list[str]":
     if target[0] == "-c":
         return [""]
     return [os.getcwd() if target[0] == "-m" else os.path.dirname(os.path.realpath(target[0]))]
-
-
-def has_started_driver() -> bool:
-    """Reports whether any library has called cuInit."""
-    try:
-        driver = ctypes.CDLL("libcuda.so.1", mode=os.RTLD_NOLOAD)
-    except OSError:
-        return False
-    return bool(driver.cuDeviceGetCount(ctypes.byref(ctypes.c_int())) == 0)
 
 
 def list_written_files() -> "set[str]":
@@ -171,7 +162,7 @@ class SharedImports:
     An import cannot be undone. So at the first one that cannot be shared, the process starts over and stops before it.
     """
 
-    def __init__(self, arguments: "list[str]", is_virtual: bool) -> None:
+    def __init__(self, arguments: "list[str]") -> None:
         self.plan_file, *earlier_attempt = arguments
         with open(self.plan_file, encoding="utf-8") as file:
             self.plan = json.load(file)
@@ -181,7 +172,6 @@ class SharedImports:
             self.modules = self.modules[: int(earlier_attempt[0])]
             self.why_no_more = earlier_attempt[1]
         self.names = {module["name"] for module in self.modules}
-        self.is_virtual = is_virtual
         self.allowed_files = set(self.plan["files"])
         self.executed: set[str] = set()
         self.written_files = list_written_files()
@@ -200,19 +190,15 @@ class SharedImports:
             self.make_way_for_script(target)
         atexit.register(quick_exit.leave)  # first, so that it comes after all that the packages register
         sys.addaudithook(self.audit)
-        os.environ[ASK_NVML] = "1"
         self.is_importing = True
-        with collect_garbage_once():
-            for position, module in enumerate(self.modules):
-                self.position = position
-                if module["file"] not in self.executed and module["name"] not in sys.modules:
-                    self.import_module(module["name"])
+        with ask_nvml(), collect_garbage_once():
+            with unseeded_generators.watch():
+                for position, module in enumerate(self.modules):
+                    self.position = position
+                    if module["file"] not in self.executed and module["name"] not in sys.modules:
+                        self.import_module(module["name"])
             shared_modules.find_patches()
         self.is_importing = False
-        if ASK_NVML in self.environ:
-            os.environ[ASK_NVML] = self.environ[ASK_NVML]
-        else:
-            del os.environ[ASK_NVML]
         if "torch" not in sys.modules:
             raise CannotFork(self.why_no_more)
         if self.start_cuda:
@@ -246,7 +232,7 @@ class SharedImports:
             self.start_over("starts a thread")
         if list_written_files() - self.written_files:
             self.start_over("keeps a file open for writing")
-        if not self.is_virtual and has_started_driver():  # a virtual driver needs no start
+        if has_started_driver():
             self.start_over("starts CUDA")
 
     def audit(self, event: str, args: tuple) -> None:
@@ -280,13 +266,6 @@ class SharedImports:
         os.chdir(self.folder)
         words = [*self.interpreter, self.runner, WARM_OPTION, self.plan_file, str(self.position), why]
         os.execve(words[0], words, self.environ)
-
-
-def draw_new_seeds() -> None:
-    """Without this, all forks would draw the same numbers. Python's own generator does it by itself."""
-    sys.modules["torch"].default_generator.seed()
-    if "numpy.random" in sys.modules:
-        sys.modules["numpy.random"].seed()
 
 
 def run_script(words: "list[str]") -> NoReturn:

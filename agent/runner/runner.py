@@ -1,7 +1,7 @@
 """The runner of OOMFleet: one warm parent, one forked child for each run.
 
-The parent imports torch once and never touches CUDA, so that every child starts
-with a fresh CUDA context in a second or two. As a job's warm interpreter, it
+The parent imports torch once and never starts CUDA, so that every child gets
+a fresh CUDA context in a second or two. As a job's warm interpreter, it
 imports that job's installed packages instead. Requests come as JSON lines on
 stdin; events go out as lines on file descriptor 3 (doc.go has the
 protocol). Nothing is ever unpickled.
@@ -20,7 +20,7 @@ import subprocess
 import sys
 import warnings
 
-from oomfleet_card import VIRTUAL, check_driver, inspect_torch, open_card
+from oomfleet_card import check_driver, inspect_torch, open_card
 from oomfleet_commands import (
     become_command,
     become_script,
@@ -28,6 +28,7 @@ from oomfleet_commands import (
     spawn_helper,
 )
 from oomfleet_departures import watch_for_departures
+from oomfleet_driver import has_started_driver
 from oomfleet_esmfold import (
     esmfold_config,
     fill_buffers,
@@ -37,9 +38,11 @@ from oomfleet_esmfold import (
 )
 from oomfleet_events import EVENTS_FD, MAX_TRACE_ENTRIES, emit, send_trace
 from oomfleet_gpu import SHARED_GPU_REPORT
+from oomfleet_preload import START_OVER_OPTION, preload
 from oomfleet_quotas import Mps, ballast
 from oomfleet_run import child, keep_journal
-from oomfleet_warm import WARM_OPTION, CannotFork, SharedImports, draw_new_seeds
+from oomfleet_seeds import unseeded_generators
+from oomfleet_warm import WARM_OPTION, CannotFork, SharedImports
 
 # What other scripts take from here, also when the modules have not been joined.
 __all__ = [
@@ -50,6 +53,7 @@ __all__ = [
 PROTOCOL = 1
 # A launcher uses the low descriptors for itself, and hands on this one.
 PASSED_EVENTS_FD = 100
+BALLAST_OPTION = "--ballast"
 
 
 def become_runner(request: dict, *arguments: str) -> None:
@@ -71,32 +75,23 @@ class Parent:
         warnings.filterwarnings("ignore", message=".*use of fork.*", category=DeprecationWarning)
         self.card, self.mps = open_card(), Mps()
         self.is_warm_interpreter = False
+        self.needs_new_interpreters = False
         self.run_id, self.pid, self.ballast_pid = None, None, None
         self.buffer = b""
 
-    def hello(self):
-        import torch
+    def hello(self, earlier_attempt: "dict[str, str] | None") -> None:
+        with unseeded_generators.watch():
+            libraries = preload(os.path.abspath(__file__), earlier_attempt)
+        self.needs_new_interpreters = has_started_driver()  # before any import, as a sitecustomize.py can
 
-        try:
-            import transformers
-            from transformers import EsmForProteinFolding  # noqa: F401  warms the import that costs most
-
-            transformers_version = transformers.__version__
-        except ImportError:
-            transformers_version = ""  # a user's own workload may do without
-        with contextlib.suppress(ImportError):  # older versions of transformers lack it
-            from transformers import EsmFold2Model  # noqa: F401
-        if torch.cuda.is_initialized():
-            raise RuntimeError("importing torch or transformers made a CUDA context; children could not be forked")
         kinds = ["allocator", "device"] + (["process"] if self.mps.present() else [])
-        emit("hello", protocol=PROTOCOL, pid=os.getpid(), python=sys.version.split()[0], torch=torch.__version__,
-             transformers=transformers_version, cuda=torch.version.cuda or "", quota_kinds=kinds)
+        emit("hello", protocol=PROTOCOL, pid=os.getpid(), python=sys.version.split()[0], quota_kinds=kinds, **libraries)
         gc.collect()
         gc.freeze()
 
     def warm_up(self, arguments: list[str]) -> None:
         """Takes the place of hello in a job's warm interpreter."""
-        imports = SharedImports(arguments, VIRTUAL)
+        imports = SharedImports(arguments)
         if not imports.plan["target"]:  # a command's journal is kept by the recorder's hook
             keep_journal(".py")
             keep_journal(".looks.py")
@@ -149,14 +144,14 @@ class Parent:
             os.dup2(nothing.fileno(), 0)
         if request.get("journal"):
             os.environ["OOMFLEET_JOURNAL"] = request["journal"]
+        unseeded_generators.draw_new_seeds()
         if self.is_warm_interpreter:
-            draw_new_seeds()
             watch_for_departures()
         if request.get("command", {}).get("is_script"):
             become_script(request)
         if request.get("command"):
             become_command(request)
-        if request.get("launcher") or request.get("new_interpreter"):
+        if request.get("launcher") or request.get("new_interpreter") or self.needs_new_interpreters:
             become_runner(request, "--once", json.dumps([{**request, "launcher": []}, used_before]))
         child(request, used_before)
 
@@ -168,6 +163,9 @@ class Parent:
             os.setpgid(0, 0)
             os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
             os.environ.update(env)
+            if self.needs_new_interpreters:
+                os.set_inheritable(write_fd, True)
+                become_runner({}, BALLAST_OPTION, json.dumps([leave, write_fd]))
             ballast(leave, write_fd)
         self.ballast_pid = pid
         os.close(write_fd)
@@ -191,17 +189,17 @@ class Parent:
     def reap(self):
         while self.pid or self.ballast_pid:
             try:
-                pid, status = os.waitpid(-1, os.WNOHANG)
+                pid, status, usage = os.wait4(-1, os.WNOHANG)
             except ChildProcessError:
                 return
             if pid == 0:
                 return
             if pid == self.pid:
-                self.end_run(status=status)
+                self.end_run(status=status, processor_seconds=usage.ru_utime + usage.ru_stime)
             elif pid == self.ballast_pid:
                 self.ballast_pid = None
 
-    def end_run(self, status=None, code=None):
+    def end_run(self, status=None, code=None, processor_seconds=0.0):
         self.pid = None
         if self.ballast_pid:
             os.killpg(self.ballast_pid, signal.SIGKILL)
@@ -210,9 +208,10 @@ class Parent:
         if SHARED_GPU_REPORT:
             self.mps.stop()
         if status is not None and os.WIFSIGNALED(status):
-            emit("exited", id=self.run_id, signal=signal.Signals(os.WTERMSIG(status)).name)
+            ending = {"signal": signal.Signals(os.WTERMSIG(status)).name}
         else:
-            emit("exited", id=self.run_id, code=os.WEXITSTATUS(status) if status is not None else code)
+            ending = {"code": os.WEXITSTATUS(status) if status is not None else code}
+        emit("exited", id=self.run_id, processor_seconds=processor_seconds, **ending)
         self.run_id = None
 
     def stop_listening(self) -> None:
@@ -280,13 +279,15 @@ def main():
         become_runner(json.loads(sys.argv[2]), WARM_OPTION, sys.argv[3])
     if sys.argv[1:2] == [WARM_OPTION]:
         return serve_job(sys.argv[2:])
+    if sys.argv[1:2] == [BALLAST_OPTION]:
+        ballast(*json.loads(sys.argv[2]))
     keep_journal(".py")
     if len(sys.argv) == 3 and sys.argv[1] == "--once":
         child(*json.loads(sys.argv[2]))
     parent = Parent()
     try:
         check_driver()
-        parent.hello()
+        parent.hello(json.loads(sys.argv[2]) if sys.argv[1:2] == [START_OVER_OPTION] else None)
     except ImportError as error:
         emit("fault", message=f"{sys.executable} cannot import {error.name}: install it there, or name another interpreter with --python")
         return 1

@@ -91,6 +91,8 @@ type Group struct {
 	family           string
 	references       []*Reference
 	hasRecordedExtra bool
+	// forksLeaveFiles says that a compared fork has left a file.
+	forksLeaveFiles bool
 }
 
 // Reference is a fresh run, against which a fork can be held.
@@ -99,6 +101,8 @@ type Reference struct {
 	Run  Run
 	// IsConfirmed says that a fork has equalled it.
 	IsConfirmed bool
+	// interpreter numbers the warm interpreter that made that fork.
+	interpreter int
 	// reused are the modules which that fork has imported and found already there.
 	reused []string
 	// isAdopted says that another agent has made both runs. Of Run, only the allocations are known then.
@@ -108,7 +112,23 @@ type Reference struct {
 // Confirm takes the fork that has equalled a reference.
 func (g *Group) Confirm(r *Reference, fork Run) {
 	r.IsConfirmed = true
+	r.interpreter = fork.Interpreter
 	r.reused, _ = g.listReused(r.Task.Cell, fork)
+	g.forksLeaveFiles = g.forksLeaveFiles || fork.HasLeftFiles
+}
+
+// FindSecondSize returns a reference that must be repeated in another fork before a fork can confirm r, or nil.
+//
+// The forks of an interpreter share what a package has chosen at its import, such as a name for a cache. A fork may
+// then read the file that one of another size has left. That shows only if one interpreter is compared at two sizes.
+func (g *Group) FindSecondSize(r *Reference, fork Run) *Reference {
+	others := lists.Keep(g.listOwn(), func(other *Reference) bool { return other != r && other.IsConfirmed })
+	isOfSameInterpreter := func(other *Reference) bool { return other.interpreter == fork.Interpreter }
+	leavesFiles := g.forksLeaveFiles || fork.HasLeftFiles
+	if !leavesFiles || len(others) == 0 || slices.ContainsFunc(others, isOfSameInterpreter) {
+		return nil
+	}
+	return others[0]
 }
 
 // isLike reports whether a new fresh run equals the reference. noise is as for FindDifference.
@@ -130,9 +150,18 @@ type Run struct {
 	Evidence proto.Evidence
 	// Allocations is the digest of its events.
 	Allocations string
-	Took        time.Duration
-	Loads       []Load
+	// Took is by the clock. ProcessorTime is that of all its threads, or 0 if it is not known.
+	Took, ProcessorTime time.Duration
+	Loads               []Load
+	// Interpreter numbers the warm interpreter of a fork, from 1.
+	Interpreter int
+	// HasLeftFiles says that a later run could find a file of this one.
+	HasLeftFiles bool
 }
+
+// isLong reports whether a run would take minutes on an idle machine too. A job uses the processor also while it waits
+// for the GPU.
+func (r Run) isLong() bool { return min(r.Took, cmp.Or(r.ProcessorTime, r.Took)) > maxForkedRun }
 
 // HasPassed reports whether the job came to its end.
 func (r Run) HasPassed() bool { return r.Evidence.Phase == "done" && r.Evidence.Exception == "" }
@@ -150,7 +179,7 @@ func (g *Group) AddFresh(task proto.Task, run Run, noise proto.Bytes) (freshBeca
 	if g.FreshBecause != "" || !task.Watched() || !isWhole {
 		return g.FreshBecause
 	}
-	if run.Took > maxForkedRun {
+	if run.isLong() {
 		return "its runs take minutes, so that forks would save little"
 	}
 	plan, why := newPlan(g.start.python, run.Loads)

@@ -91,3 +91,22 @@ func TestTheMemoryOutsidePyTorchMustAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyARunThatIsLongOnAnIdleMachineIsNotForked(t *testing.T) {
+	for name, c := range map[string]struct {
+		took, processorTime time.Duration
+		isForked            bool
+	}{
+		"on a busy machine":      {5 * time.Minute, 20 * time.Second, true},
+		"with many threads":      {20 * time.Second, 5 * time.Minute, true},
+		"long":                   {5 * time.Minute, 4 * time.Minute, false},
+		"without processor time": {5 * time.Minute, 0, false},
+	} {
+		run := Run{Evidence: proto.Evidence{Phase: "done"}, Took: c.took, ProcessorTime: c.processorTime}
+		run.Loads = []Load{{File: "torch/__init__.py", Module: "torch"}}
+		why := NewStart(Python{}).GroupOf(proto.Cell{}).AddFresh(taskAt(proto.TaskRecord, 128, 8), run, 0)
+		if (why == "") != c.isForked {
+			t.Errorf("%s: it runs fresh because %q", name, why)
+		}
+	}
+}

@@ -10,7 +10,8 @@ import (
 
 // Where agents share a sweep, two of them get its ends. Each compares a fork there at once, and reports that with its
 // result. The others adopt such an end if they run the same job from the same imports, and have a fork of their own
-// that has equalled a fresh run. Otherwise they record it by themselves.
+// that has equalled a fresh run. Otherwise they record it by themselves. So they do if forks leave files, since one
+// interpreter must then be compared at two sizes (see FindSecondSize).
 
 // IsSharedEnd reports whether other agents may wait for the comparison at a task's size.
 func IsSharedEnd(task proto.Task) bool {
@@ -50,17 +51,21 @@ func (g *Group) DescribeComparison(cell proto.Cell) proto.ForkComparison {
 	comparison := g.NameComparison(cell)
 	own := g.findReference(cell)
 	isCompared := own != nil && own.IsConfirmed && !own.isAdopted
-	if isCompared && g.FreshBecause == "" {
+	if isCompared && g.FreshBecause == "" && g.CanShare() {
 		comparison.Job = g.digestJob(own)
 		comparison.Allocations = own.Run.Allocations
 	}
 	return comparison
 }
 
+// CanShare reports whether comparisons count for other agents than the one that has made them.
+func (g *Group) CanShare() bool { return !g.forksLeaveFiles }
+
 // Adopt takes another agent's comparison in the place of a recording of an end, and reports whether it could.
 func (g *Group) Adopt(end proto.Task, heard proto.ForkComparison) bool {
 	own := g.FindOwn()
-	if own == nil || !own.IsConfirmed || heard.Job != g.digestJob(own) {
+	isCompared := own != nil && own.IsConfirmed
+	if !isCompared || !g.CanShare() || heard.Job != g.digestJob(own) {
 		return false
 	}
 	adopted := &Reference{Task: end, Run: Run{Allocations: heard.Allocations}, IsConfirmed: true, isAdopted: true}

@@ -121,3 +121,25 @@ raise OSError("no network.\nCheck it.")`
 		t.Errorf("the file holds %q, and the guesses are %v (%v)\n%s", text, got, err, output)
 	}
 }
+
+func TestAForkCannotUseADriverThatItsParentHasStarted(t *testing.T) {
+	runPython(t, "RTX 5090", "-c", `import ctypes, os, torch
+driver, number, context = ctypes.CDLL("libcuda.so.1"), ctypes.c_int(), ctypes.c_void_p()
+def count(): return driver.cuDeviceGetCount(ctypes.byref(number))
+def in_fork(call):
+    if os.fork() == 0:
+        os._exit(call())
+    return os.waitstatus_to_exitcode(os.wait()[1])
+calls = [lambda: driver.cuInit(0), lambda: driver.cuDevicePrimaryCtxRetain(ctypes.byref(context), 0),
+         lambda: driver.cudaMalloc(ctypes.byref(context), ctypes.c_size_t(1))]
+NOT_INITIALIZED = 3
+
+os.environ["PYTORCH_NVML_BASED_CUDA_CHECK"] = "1"
+assert torch.cuda.is_available() and count() == NOT_INITIALIZED
+assert [in_fork(call) for call in calls] == [0, 0, 0]
+
+del os.environ["PYTORCH_NVML_BASED_CUDA_CHECK"]
+assert torch.cuda.is_available() and count() == 0 and not torch.cuda.is_initialized()
+assert [in_fork(call) for call in (*calls, count)] == [NOT_INITIALIZED] * 4
+torch.zeros(1, device="cuda")`)
+}

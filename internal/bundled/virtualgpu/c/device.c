@@ -27,25 +27,32 @@ int card_of(int device) {
   }
 }
 
+// Starts the driver, and returns why a device cannot be used.
+static int open_device(int device) { return start_driver() ?: card_of(device) < 0 ? INVALID_DEVICE : SUCCESS; }
+
 API int cudaGetDeviceCount(int* count) {
+  if (start_driver() != SUCCESS) return NOT_INITIALIZED;
   for (*count = 0; card_of(*count) >= 0;) ++*count;
   return *count ? SUCCESS : NO_DEVICE;
 }
-ALIAS(cuDeviceGetCount, cudaGetDeviceCount);
 
-API int cudaGetDevice(int* device) { return ANSWER(device, current); }
+// This one does not start the driver, so callers use it to ask whether anybody has.
+API int cuDeviceGetCount(int* count) { return is_driver_running() ? cudaGetDeviceCount(count) : NOT_INITIALIZED; }
+
+API int cudaGetDevice(int* device) { return start_driver() ?: ANSWER(device, current); }
 ALIAS(cuCtxGetDevice, cudaGetDevice);
 
 API int cuDeviceGet(int* device, int number) {
   *device = number;
-  return card_of(number) < 0 ? INVALID_DEVICE : SUCCESS;
+  return open_device(number);
 }
 
 API int cuDevicePrimaryCtxRetain(Handle* context, int device) {
-  if (card_of(device) < 0) return INVALID_DEVICE;
+  int status = open_device(device);
+  if (status != SUCCESS) return status;
   *context = &has_context[device];
   if (has_context[device]) return SUCCESS;
-  int status = add_usage(device, card.context);
+  status = add_usage(device, card.context);
   has_context[device] = status == SUCCESS;
   return status;
 }
@@ -114,7 +121,8 @@ typedef struct {
 } Properties;
 
 API int cudaGetDeviceProperties(Properties *p, int device) {
-  if (card_of(device) < 0) return INVALID_DEVICE;
+  int status = open_device(device);
+  if (status != SUCCESS) return status;
   memset(p, 0, CUDA_VERSION < 13000 ? 1032 : 1008);  // the size of the whole structure
   *p = (Properties){
       .total = card.total, .major = card.major, .minor = card.minor, .processors = card.processors, .l2 = card.l2,
@@ -142,7 +150,7 @@ API int cudaDeviceGetAttribute(int *value, unsigned attribute, int device) {
       [95] = /* cooperative launch */ 1, [97] = card.shared_per_block, [106] = card.blocks_per_processor,
       [111] = card.shared_per_processor - card.shared_per_block};
   *value = attribute < sizeof values / sizeof *values ? values[attribute] : 0;
-  return SUCCESS;
+  return start_driver();
 }
 // clang-format on
 ALIAS(cuDeviceGetAttribute, cudaDeviceGetAttribute);

@@ -116,7 +116,7 @@ static int allocate(Space* space, void** address, size_t size, int device) {
   if (size == 0) return SUCCESS;
   if (size > SPACE_SIZE) return OUT_OF_MEMORY;
   size = round_up(size, PAGE);
-  int status = device == NO_OWNER ? SUCCESS : cudaSetDevice(device) ?: add_usage(device, size);
+  int status = device == NO_OWNER ? start_driver() : cudaSetDevice(device) ?: add_usage(device, size);
   if (status != SUCCESS) return status;
   Segment segment;
   pthread_mutex_lock(&lock);

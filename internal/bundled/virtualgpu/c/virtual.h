@@ -22,7 +22,15 @@
 typedef void* Handle;
 
 // Status codes that the CUDA runtime and the driver share.
-enum { SUCCESS = 0, INVALID_VALUE = 1, OUT_OF_MEMORY = 2, NO_DEVICE = 100, INVALID_DEVICE = 101, NOT_SUPPORTED = 801 };
+enum {
+  SUCCESS = 0,
+  INVALID_VALUE = 1,
+  OUT_OF_MEMORY = 2,
+  NOT_INITIALIZED = 3,
+  NO_DEVICE = 100,
+  INVALID_DEVICE = 101,
+  NOT_SUPPORTED = 801
+};
 enum { MAX_CARDS = 64, MAX_PROCESSES = 512, PATH_SIZE = 4096 };
 // The newest CUDA that the driver claims to support: higher than that of any wheel.
 enum { DRIVER_CUDA_VERSION = 13090 };
@@ -57,6 +65,10 @@ bool imitates_wsl(void);
 void publish_usage(int card_index, size_t bytes);
 void report(const char* kind, const char* what);
 int refuse(const char* function, int status);
+
+// driver.c
+int start_driver(void);
+bool is_driver_running(void);
 
 // device.c
 int current_device(void);

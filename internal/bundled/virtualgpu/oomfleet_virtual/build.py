@@ -40,7 +40,7 @@ DOES_NOTHING = re.compile(r"""
     | cu(da)?(Stream|Event)(Destroy|Query|Synchronize|WaitEvent|Record\w*) | cudaThreadExchangeStreamCaptureMode
     | cudaGraph(Destroy|ExecDestroy|Launch|RetainUserObject) | cudaUserObjectRelease | cudaHost(Register|Unregister)
     | cudaMem(PrefetchAsync\w*|Advise\w*|cpyToSymbol\w*) | cudaDeviceSet\w+ | cudaLibraryUnload | cudaKernelSetAttributeForDevice
-    | cuInit | cuCtx(SetCurrent|SetLimit|Synchronize) | cuModuleUnload | cuMem(Map|SetAccess|setD32Async)
+    | cuCtx(SetCurrent|SetLimit|Synchronize) | cuModuleUnload | cuMem(Map|SetAccess|setD32Async)
     | cuTensorMapEncode\w+ | cuLogs\w+
     | cublas(Set\w+|Destroy_v2|[A-Z](?!et[A-Z])[a-z]\w+) | cublasLt(Matmul|\w*(SetAttribute|Destroy))
     | cudnn(Set\w+|Destroy\w*|RestoreDropoutDescriptor|BackendFinalize|(BatchNormalization|RNN|SpatialTf|Pooling|CTC)\w+)
@@ -50,7 +50,7 @@ DOES_NOTHING = re.compile(r"""
 
 # Triton's kernels and PyTorch's allocator look for these in libcuda.so.1 itself.
 DRIVER = """
-    cuInit cuCtxSetCurrent cuCtxGetLimit cuCtxSetLimit cuCtxSynchronize cuFuncSetAttribute cuFuncSetCacheConfig cuLaunchKernel
+    cuCtxSetCurrent cuCtxGetLimit cuCtxSetLimit cuCtxSynchronize cuFuncSetAttribute cuFuncSetCacheConfig cuLaunchKernel
     cuLaunchKernelEx cuLaunchCooperativeKernel cuModuleLoad cuModuleLoadData cuModuleLoadDataEx cuModuleGetFunction cuModuleUnload
     cuMemMap cuMemSetAccess cuMemsetD32Async cuMemExportToShareableHandle cuMemImportFromShareableHandle cuLogsRegisterCallback
     cuLogsUnregisterCallback cuOccupancyMaxActiveClusters cuTensorMapEncodeTiled cuTensorMapEncodeIm2col
