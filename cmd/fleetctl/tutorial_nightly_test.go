@@ -26,7 +26,12 @@ func TestTutorial(t *testing.T) {
 	t.Setenv("PATH", strings.Join([]string{filepath.Dir(binary), filepath.Dir(python), os.Getenv("PATH")}, ":"))
 	t.Setenv("PYTHONPATH", filepath.Join(checkout, "deploy", "python"))
 	t.Setenv("OOMFLEET_SERVER", "")
+	followTutorial(t, checkout, binary)
+}
 
+// followTutorial needs the binary, and a python3 with torch and the client, on the PATH.
+func followTutorial(t *testing.T, checkout, binary string) {
+	t.Helper()
 	page := filepath.Join(checkout, "docs", "tutorial.md")
 	t.Chdir(t.TempDir())
 	saveShownFiles(t, page)
