@@ -48,15 +48,15 @@ func listRunsUpToResult(r *registry.Record) []registry.Run {
 	return r.Runs
 }
 
-// hasFailedAboveRecording reports whether a run has failed under a cap that the first recording would have passed under.
+// hasFailedAboveRecording reports whether a run has failed under a cap that is enough for the first recording.
 func hasFailedAboveRecording(r *registry.Record) bool {
 	first := r.Recording()
 	if first == nil || first.Meters.PeakReserved == nil || r.Cell.QuotaKind != proto.QuotaAllocator {
 		return false
 	}
 
-	// The uncapped peak is usually enough. But with expandable segments, PyTorch holds the whole of a request against the
-	// cap, although it maps only the pages that are missing. The replay of the recording knows that.
+	// The uncapped peak is usually enough. But with expandable segments, PyTorch holds the whole of a request against
+	// the cap, although it maps only the pages that are missing. The replay of the recording knows that.
 	enough := max(*first.Meters.PeakReserved, findReplayedBoundary(r, first))
 	return slices.ContainsFunc(r.Runs, func(run registry.Run) bool {
 		isComparable := run.Stack.Torch == first.Stack.Torch && run.Outcome == proto.OutcomeOOMQuota

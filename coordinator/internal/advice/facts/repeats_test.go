@@ -21,9 +21,11 @@ func TestAFailureThatTheRecordingPredictsIsNoNoise(t *testing.T) {
 		{"at the predicted boundary", 664, 664, facts.RecordingsOfNoise},
 		{"above both", 656, 662, facts.RecordingsOfNoise},
 	} {
-		recording := registry.Run{Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Trace: &proto.TraceRef{Digest: "a"}}
+		recording := registry.Run{Kind: proto.TaskRecord, Outcome: proto.OutcomePass}
+		recording.Trace = &proto.TraceRef{Digest: "a"}
 		recording.Meters.PeakReserved = new(viewtest.MiB(660))
-		failure := registry.Run{Kind: proto.TaskProbe, Outcome: proto.OutcomeOOMQuota, Quota: viewtest.MiB(row.failedAt)}
+		failure := registry.Run{Kind: proto.TaskProbe, Outcome: proto.OutcomeOOMQuota}
+		failure.Quota = viewtest.MiB(row.failedAt)
 		record := &registry.Record{
 			Cell:       proto.Cell{Workload: proto.Workload{Name: viewtest.Workload}, QuotaKind: proto.QuotaAllocator},
 			Runs:       []registry.Run{recording, failure},
