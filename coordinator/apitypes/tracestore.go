@@ -12,7 +12,7 @@ type Healing struct {
 	DryRun bool `json:"dry_run"`
 	// Missing counts objects, and Cells lists the cells that need them.
 	Missing int          `json:"missing_objects" doc:"traces and memory models that answers need, and that the trace store lacks"`
-	Cells   []HealedCell `json:"cells" doc:"the finished cells that need them"`
+	Cells   []HealedCell `json:"cells" doc:"the cells that need them"`
 	Index   uint64       `json:"index"`
 
 	MadeFolder string `json:"made_folder,omitempty" doc:"the trace store's folder, if the leader had to make it anew"`

@@ -63,22 +63,30 @@ func (k *Keeper) heal(ctx context.Context, dryRun, isFolderLost bool) (apitypes.
 	}
 	out, programs := findMissing(view, stored)
 	out.DryRun, out.Index, out.MadeFolder = dryRun, view.AppliedIndex, madeFolder
-	var keys []registry.Key
+	rerun := registry.Retract{Seen: view.AppliedIndex, Programs: programs, KeepResults: true, Lost: true}
+	count := 0
 	canRun := inventory.Runners(agents)
 	verdicts := inventory.Judge(view)
 	for i, cell := range out.Cells {
 		key := registry.Key{Origin: cell.Origin, Cell: cell.ID}
-		keepsTorch := !verdicts.WouldChangeTorch(cell.Origin, cell.Cell, view.Records.Get(key).Group().Torch)
-		out.Cells[i].Rerun = len(keys) < mostRerun && canRun(cell.Origin, cell.Cell) && keepsTorch
-		if out.Cells[i].Rerun {
-			keys = append(keys, key)
+		record := view.Records.Get(key)
+		keepsTorch := !verdicts.WouldChangeTorch(cell.Origin, cell.Cell, record.Group().Torch)
+		if count == mostRerun || !canRun(cell.Origin, cell.Cell) || !keepsTorch {
+			continue
+		}
+
+		count++
+		out.Cells[i].Rerun = true
+		if record.Settled == nil {
+			rerun.Unfinished = append(rerun.Unfinished, key)
+		} else {
+			rerun.Rerun = append(rerun.Rerun, key)
 		}
 	}
 	k.missing.Store(int64(out.Missing))
-	if dryRun || len(keys)+len(programs) == 0 {
+	if dryRun || count+len(programs) == 0 {
 		return out, nil
 	}
-	rerun := registry.Retract{Seen: view.AppliedIndex, Rerun: keys, Programs: programs, KeepResults: true, Lost: true}
 	reply, err := k.Request(ctx, registry.Command{Retract: &rerun})
 	if err != nil {
 		return apitypes.Healing{}, fmt.Errorf("record the missing traces again: %w", err)
@@ -105,14 +113,14 @@ func (k *Keeper) listStore(ctx context.Context) (registry.View, map[proto.Digest
 	return view, stored, nil
 }
 
-// findMissing returns the finished cells that need an object which is not stored, and the families whose memory
-// model is not. A recording that could not be read when its cell or family needed it counts as missing, even if it is
-// there now. Earlier measurements and late results are left out, since no answer needs their traces.
+// findMissing returns the cells, finished or not, that need an object which is not stored, and the families whose
+// memory model is not. A recording that could not be read when its cell or family needed it counts as missing, even
+// if it is there now. Earlier measurements and late results are left out, since no answer needs their traces.
 func findMissing(v registry.View, stored map[proto.Digest]bool) (out apitypes.Healing, programs []registry.FamilyKey) {
 	missing := map[proto.Digest]bool{}
 	out.Cells = []apitypes.HealedCell{}
 	for key, record := range v.Records.All() {
-		if record.Settled == nil || record.Settled.State == proto.CellCancelled {
+		if record.State() == proto.CellCancelled {
 			continue
 		}
 		lost := slices.DeleteFunc(objectsOf(record), func(d proto.Digest) bool { return stored[d] })
@@ -147,10 +155,11 @@ func findMissing(v registry.View, stored map[proto.Digest]bool) (out apitypes.He
 	return out, programs
 }
 
-// listUnread returns the recording for want of which a cell's boundary was only bisected, if there is one.
+// listUnread returns the recording for want of which a cell's boundary is only bisected, if there is one.
 func listUnread(record *registry.Record) []proto.Digest {
 	p := record.Prediction
-	if record.Settled.State != proto.CellBisected || p == nil || !predict.IsForUnreadRecording(p.Refused) {
+	isBisected := record.Settled == nil || record.Settled.State == proto.CellBisected
+	if !isBisected || p == nil || !predict.IsForUnreadRecording(p.Refused) {
 		return nil
 	}
 	return []proto.Digest{p.Trace}

@@ -27,4 +27,8 @@ var features = []feature{
 		inRun:     func(r *Run) bool { return r.Meters.SettingsUse != "" },
 	},
 	{name: FeatureJoinedChecks, format: 15, inCommand: hasJoinedChecks, drop: dropJoins},
+	{
+		name: "healing of unfinished cells", format: 15,
+		inCommand: func(c Command) bool { return c.Retract != nil && len(c.Retract.Unfinished) > 0 },
+	},
 }

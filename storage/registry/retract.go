@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -18,6 +19,9 @@ type Retract struct {
 	Cells []Key `json:"cells,omitempty"`
 	// Rerun are cells that start again. Their present results answer questions until they have new ones.
 	Rerun []Key `json:"rerun,omitempty"`
+	// Unfinished are cells in work that start again, because the trace store has lost what they rest on. One that has
+	// finished since Seen is treated as one of Rerun.
+	Unfinished []Key `json:"unfinished,omitempty"`
 	// Sweeps are removed, with the cells that no other sweep has.
 	Sweeps []proto.MatrixID `json:"sweeps,omitempty"`
 	// Imports are groups whose newest imported coefficients are replaced by the ones before, or withdrawn.
@@ -120,8 +124,9 @@ func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 // discardLocked throws away the results of Cells and Rerun, the memory models that were built from their
 // recordings, and the predictions from either that no run has confirmed.
 func (m *Machine) discardLocked(cmd *Retract) {
+	unfinished := cmd.listUnfinished(m.v)
 	bad := map[proto.Digest]bool{}
-	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun) {
+	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun, unfinished) {
 		for _, run := range m.v.Records.Get(key).Runs {
 			if run.Trace != nil {
 				bad[run.Trace.Digest] = true
@@ -138,6 +143,9 @@ func (m *Machine) discardLocked(cmd *Retract) {
 		}
 	}
 	delete(bad, "")
+	for _, key := range unfinished {
+		m.startOverLocked(m.v.Records.Get(key))
+	}
 	retracted, rerun := setOf(cmd.Cells), setOf(cmd.Rerun)
 	for key, record := range m.v.Records.All() {
 		p := record.Prediction
@@ -156,6 +164,28 @@ func (m *Machine) discardLocked(cmd *Retract) {
 			m.updateLocked(record, func(r *Record) { r.Prediction = nil })
 		}
 	}
+}
+
+// listUnfinished leaves out those of Unfinished that have been cancelled, or have started over, since Seen. So the same
+// command again throws no new run away.
+func (cmd *Retract) listUnfinished(v View) []Key {
+	return lists.Keep(cmd.Unfinished, func(key Key) bool {
+		r := v.Records.Get(key)
+		if r == nil || r.State() == proto.CellCancelled {
+			return false
+		}
+		isBorrowed := r.Prediction != nil && r.Recording() == nil
+		return isBorrowed || (len(r.Runs) > 0 && r.Runs[0].Index <= cmd.Seen)
+	})
+}
+
+// startOverLocked throws away the runs and the open tasks of a cell, whether or not it has finished.
+func (m *Machine) startOverLocked(record *Record) {
+	if record.Settled != nil {
+		m.restartLocked(record, false)
+		return
+	}
+	m.updateLocked(record, (*Record).clearResults)
 }
 
 func setOf(keys []Key) map[Key]bool {

@@ -21,9 +21,9 @@ func (a *app) traceHealCommand() *cobra.Command {
 	c := &cobra.Command{Use: "heal", Short: "Record the traces again that the trace store has lost", Args: cobra.NoArgs,
 		Long: `Heal lists the cells whose traces or memory models are missing from the trace store, and
 measures them again, after making a lost bucket anew. Their present results go on
-answering questions, and stay if the new runs crash. A cell needs an online agent with its
-GPU model and driver; if that driver is gone for good, remove its sweep instead. The exit
-code is 3 if a cell is left.
+answering questions, and stay if the new runs crash. Unfinished cells start over. A cell
+needs an online agent with its GPU model and driver; if that driver is gone for good,
+remove its sweep instead. The exit code is 3 if a cell is left.
 
 A folder that is missing or empty may only be unmounted, so heal refuses it. If it is
 lost for good, add --new-store, which needs an admin token.`,
