@@ -89,6 +89,10 @@ func ReadBackup(r io.Reader) (View, error) {
 // The AppliedTime of now must be the time of the restore.
 func (v View) Replacing(now View, at uint64) View {
 	now.Inventory.Increases = now.Inventory.Increases.Since(v.AppliedIndex) // the backup has the earlier ones
+	if now.follows(v) {
+		v.Inventory.GPUs = maps.Clone(v.Inventory.GPUs)
+		maps.DeleteFunc(v.Inventory.GPUs, func(id proto.AgentID, _ *GPU) bool { return now.Inventory.GPUs[id] == nil })
+	}
 	v.Restores = v.restoresAfter(now, at)
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
 	v.Inventory = v.Inventory.mergedWith(now.Inventory)
@@ -102,6 +106,15 @@ func (v View) Replacing(now View, at uint64) View {
 		v.AppliedTime = now.AppliedTime
 	}
 	return v
+}
+
+// follows reports whether v is a later state of the fleet that made a backup, and has been through the backup's state.
+// A GPU that only the backup has was then forgotten in between.
+func (v View) follows(backup View) bool {
+	isSameFleet := v.FleetID != "" && v.FleetID == backup.FleetID
+	isSameRestore := v.Restored == backup.Restored || v.Restored > backup.AppliedIndex
+	hasPassed := v.AppliedIndex >= backup.AppliedIndex && !v.Restores.HasLost(backup.AppliedIndex)
+	return isSameFleet && isSameRestore && hasPassed
 }
 
 // AfterLosingHistory returns v as the state of a cluster whose lost members may have gone further. Nothing changes but

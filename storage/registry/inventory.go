@@ -27,11 +27,13 @@ func (i Inventory) Takes(s Sighting) bool {
 }
 
 // mergedWith adds what another inventory has seen later, so that restoring a backup makes no driver disappear.
+// What either has forgotten stays forgotten, though the queue may still hold the last word of its agent.
 func (i Inventory) mergedWith(other Inventory) Inventory {
 	gpus := map[proto.AgentID]*GPU{}
 	maps.Copy(gpus, i.GPUs)
 	for id, gpu := range other.GPUs {
 		switch known := gpus[id]; {
+		case !i.Takes(gpu.Sighting):
 		case known == nil:
 			gpus[id] = &GPU{Sighting: gpu.Sighting}
 		case gpu.Seen.After(known.Seen):
@@ -39,6 +41,9 @@ func (i Inventory) mergedWith(other Inventory) Inventory {
 		}
 	}
 	i.GPUs = gpus
+	if other.Forgot.After(i.Forgot) {
+		i.Forgot = other.Forgot
+	}
 	for _, increase := range other.Increases {
 		i.Increases = i.Increases.With(increase)
 	}

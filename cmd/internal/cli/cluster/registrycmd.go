@@ -132,7 +132,8 @@ pass --force. A file that is damaged or was written by a newer version is refuse
 Unfinished tasks resume, and cluster membership does not change.
 
 What has changed since the backup is unknown, so start every GPU's agent. Until one has
-reported again, cluster status names it, and the answers for its model have a note.`,
+reported again, cluster status names it, and the answers for its model are refused as not
+trusted. If a GPU is gone for good, run fleetctl agents forget.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			file, _, err := a.ReadInput(args[0], "the backup", maxBackup)
 			if err != nil {
