@@ -25,7 +25,11 @@ const (
 	FailureKey Failure = "key"
 	// FailureNotRunning means that the connection was refused.
 	FailureNotRunning Failure = "not_running"
-	FailureOther      Failure = "other"
+	// FailureNoBucket means that the trace store answers, but lacks the bucket.
+	FailureNoBucket Failure = "no_bucket"
+	// FailureNoFolder means that the trace store's folder is missing or empty.
+	FailureNoFolder Failure = "no_folder"
+	FailureOther    Failure = "other"
 )
 
 // ProblemCause tells apart the errors of the API that share a code, where a client acts on that. Later releases may add

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
@@ -72,6 +73,7 @@ func waitsByCause(stack proto.Wait, agents []proto.AgentInfo) (waits []proto.Wai
 		w.Advice = g.Advice()
 		if g.IsService() {
 			w.Message = g.Summary() + ", so cells wait"
+			w.Since = time.Time{} // the cells may have been queued long before the outage
 		}
 		if g.Kind == statustext.SetAside && len(groups) == 1 {
 			w.Advice = inventory.SetAsideAdvice

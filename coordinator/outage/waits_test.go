@@ -1,11 +1,14 @@
 package outage
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/status/failure"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 func TestWaitsNameTheMissingStack(t *testing.T) {
@@ -83,6 +86,19 @@ func TestWaitForAnotherCardThanTheAgentsHave(t *testing.T) {
 	got := WaitsForAgents(r, []proto.AgentInfo{h200})
 	if len(got) != 1 || !strings.HasSuffix(got[0].Message, "no such agent is online") ||
 		!strings.Contains(got[0].Advice, "--virtual") {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestALostBucketIsNotBlamedOnTheNetworkOrDatedByTheQueue(t *testing.T) {
+	stack := proto.Stack{GPU: "NVIDIA H200", Driver: "580.2"}
+	r := proto.Report{State: "running", Origin: proto.OriginMeasured}
+	r.Open = []proto.OpenCells{{GPU: stack.GPU, Driver: stack.Driver, Cells: 1, Since: time.Unix(1, 0)}}
+	agent := proto.AgentInfo{Origin: r.Origin, Stack: stack, State: proto.AgentQuarantined, Cause: proto.StopStore}
+	agent.Failure = failure.Of(fmt.Errorf("%w: the bucket %w", trace.ErrRefused, trace.ErrNoBucket))
+
+	got := WaitsForAgents(r, []proto.AgentInfo{agent})
+	if len(got) != 1 || !strings.Contains(got[0].Advice, "trace heal") || !got[0].Since.IsZero() {
 		t.Errorf("%+v", got)
 	}
 }

@@ -20,9 +20,9 @@ var (
 	// to change; trying again without changing it is useless.
 	ErrRefused = errors.New("trace store cannot be used")
 	// ErrNoBucket is returned, together with ErrRefused, when the store's bucket is gone. Store.Prepare makes it again.
-	ErrNoBucket = errors.New("does not exist")
+	ErrNoBucket = failure.Mark(errors.New("does not exist"), proto.FailureNoBucket)
 	// ErrNoFolder is returned, together with ErrRefused, when the store's folder is gone or empty. It may come back.
-	ErrNoFolder = errors.New("holds no trace store, as when it is not mounted")
+	ErrNoFolder = failure.Mark(errors.New("holds no trace store, as when it is not mounted"), proto.FailureNoFolder)
 	// ErrNoLink is returned by Link when others cannot fetch from the store by
 	// themselves. The message says why.
 	ErrNoLink = errors.New("the trace store cannot be reached from other machines")

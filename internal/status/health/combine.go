@@ -8,7 +8,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // View is what one coordinator has found.
@@ -57,8 +56,7 @@ func findWitnesses(views []View, f Finding) []string {
 		case QueueServerDown:
 			return !v.has(f.Kind, f.Subject) && !v.has(QueueDown, "")
 		case StoreDown, StoreSlow:
-			isFull := f.Failure == proto.FailureFull
-			return !v.has(StoreDown, "") && !v.has(StoreSlow, "") && !isFull
+			return !v.has(StoreDown, "") && !v.has(StoreSlow, "") && !statustext.IsFaultOfStore(f.Failure)
 		}
 		return false
 	}

@@ -137,7 +137,7 @@ func FailedStoreRequest(isWrite bool, chain string, how proto.Failure) Finding {
 		message = "the trace store takes no memory models, so sweeps need more GPU runs"
 	}
 	advice := "see the store's log"
-	if how == proto.FailureFull {
+	if statustext.IsFaultOfStore(how) {
 		advice = statustext.StoreAdvice(how)
 	}
 	return New(StoreDown, "", message, advice).Because(chain).WithFailure(how).CausedBy(CauseLeadersWork)

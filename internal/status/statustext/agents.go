@@ -157,7 +157,7 @@ func (g Group) Advice() string {
 	switch g.Kind {
 	case Store:
 		how := g.Agents[0].Failure
-		if how == proto.FailureFull {
+		if IsFaultOfStore(how) {
 			return StoreAdvice(how)
 		}
 		return PathAdvice(how)
@@ -183,6 +183,11 @@ const CheckCoordinator = "run fleetctl config check on a coordinator"
 // CheckQueueMajority is the next step for streams without a leader, while it is not known why they have none.
 const CheckQueueMajority = "check that most NATS servers run and reach each other"
 
+// IsFaultOfStore reports whether the trace store has itself answered with a failure, so that no path to it is to blame.
+func IsFaultOfStore(how proto.Failure) bool {
+	return how == proto.FailureFull || how == proto.FailureNoBucket
+}
+
 // StoreAdvice returns the next step for an error of the trace store.
 func StoreAdvice(how proto.Failure) string {
 	switch how {
@@ -192,6 +197,10 @@ func StoreAdvice(how proto.Failure) string {
 		return "check NTP on the coordinators and the store"
 	case proto.FailureNotRunning:
 		return "start it"
+	case proto.FailureNoBucket:
+		return "restore its bucket, or run fleetctl trace heal"
+	case proto.FailureNoFolder:
+		return "check that its folder is mounted"
 	}
 	return CheckCoordinator
 }
@@ -203,6 +212,8 @@ func PathAdvice(how proto.Failure) string {
 		return "check NTP on that machine"
 	case proto.FailureKey:
 		return "check the key on that machine"
+	case proto.FailureNoFolder:
+		return "check that the folder is mounted on that machine"
 	}
 	return "check the network path from that machine"
 }
