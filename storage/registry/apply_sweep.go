@@ -11,6 +11,7 @@ import (
 )
 
 func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
+	cmd = cmd.unpacked()
 	if why := cmp.Or(refuseSweep(cmd), m.v.refuseTeamOfSweep(cmd)); why != "" {
 		return Reply{Refused: why}
 	}
@@ -46,19 +47,24 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	if cmd.MergeEqual {
 		m.mergeEqualLocked(cmd.Origin, ids)
 	}
-	created := make(map[proto.CellID]bool)
+	var created []*Record
+	var joined []proto.CellID
+	sweeps := []proto.MatrixID{cmd.ID} // the new records share it, since none is changed in place
 	for i, cell := range cells {
 		key := Key{Origin: cmd.Origin, Cell: ids[i]}
 		record := m.v.Records.Get(key)
 		if record == nil {
-			created[ids[i]] = true
-			m.v.Records = m.v.Records.With(&Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: []proto.MatrixID{cmd.ID},
+			created = append(created, &Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: sweeps,
 				NextRun: 1, LastIndex: m.v.AppliedIndex, RecordsItself: cmd.RecordAll})
 			continue
 		}
+		joined = append(joined, ids[i])
 		m.joinLocked(record, cmd)
 	}
-	reply := m.countCellsLocked(cmd.Origin, ids, created)
+	m.v.Records = m.v.Records.With(created...)
+
+	reply := m.countCellsLocked(cmd.Origin, joined)
+	reply.New = len(created)
 	reply.Accepted, reply.Sweep = true, cmd.ID
 	return reply
 }
@@ -108,15 +114,12 @@ func canonicalCells(cells []proto.Cell) ([]proto.Cell, []proto.CellID) {
 	return kept, ids
 }
 
-func (m *Machine) countCellsLocked(origin proto.Origin, ids []proto.CellID, created map[proto.CellID]bool) Reply {
+func (m *Machine) countCellsLocked(origin proto.Origin, ids []proto.CellID) Reply {
 	var reply Reply
 	for _, id := range ids {
-		switch record := m.v.Records.Get(Key{Origin: origin, Cell: id}); {
-		case created[id]:
-			reply.New++
-		case record.Settled != nil:
+		if m.v.Records.Get(Key{Origin: origin, Cell: id}).Settled != nil {
 			reply.Settled++
-		default:
+		} else {
 			reply.Known++
 		}
 	}
@@ -210,6 +213,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	}
 	m.updateSweepLocked(cmd.ID, func(s *Sweep) { s.Cancelled, s.CancelledIndex = true, m.v.AppliedIndex })
 	reply := Reply{Accepted: true}
+	var cancelled []*Record
 	for _, id := range m.cellsAndChecksLocked(known) {
 		record := m.v.Records.Get(Key{Origin: known.Origin, Cell: id})
 		if record.Settled != nil {
@@ -224,14 +228,21 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 			m.revertLocked(record)
 			continue
 		}
-		m.updateLocked(record, func(r *Record) {
-			r.Open = nil
-			r.dropStandIn()
-			r.Settled = &Settlement{State: proto.CellCancelled, Reason: "every sweep that wanted this cell was cancelled",
-				Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.v.AppliedIndex, Revision: m.revisionLocked(r.Key)}
-		})
+		cancelled = append(cancelled, m.asCancelledLocked(record))
 	}
+	m.v.Records = m.v.Records.With(cancelled...)
 	return reply
+}
+
+// asCancelledLocked returns a copy of a record that no sweep wants any more.
+func (m *Machine) asCancelledLocked(record *Record) *Record {
+	r := *record
+	r.Open = nil
+	r.dropStandIn()
+	r.Settled = &Settlement{State: proto.CellCancelled, Reason: "every sweep that wanted this cell was cancelled",
+		Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.v.AppliedIndex, Revision: m.revisionLocked(r.Key)}
+	r.LastIndex = m.v.AppliedIndex
+	return &r
 }
 
 func (m *Machine) cellsAndChecksLocked(sweep *Sweep) []proto.CellID {

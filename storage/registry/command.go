@@ -63,6 +63,8 @@ type AddSweep struct {
 	Source string       `json:"source"`
 	Set    []string     `json:"set,omitempty"`
 	Cells  []proto.Cell `json:"cells"`
+	// Packed takes the place of Cells in a large sweep. View.Prepare sees to that.
+	Packed *PackedCells `json:"packed,omitempty"`
 	// Rollout holds the policy or the trigger of the sweep; see Sweep.
 	Rollout *proto.Rollout `json:"rollout,omitempty"`
 	// Request is the key of a client's request, empty for none. The same again

@@ -31,4 +31,5 @@ var features = []feature{
 		name: "healing of unfinished cells", format: 15,
 		inCommand: func(c Command) bool { return c.Retract != nil && len(c.Retract.Unfinished) > 0 },
 	},
+	{name: "packed cells", format: 15, request: requestPackedCells, inCommand: hasPackedCells, drop: unpackCells},
 }

@@ -62,14 +62,11 @@ func (rs Records) All() iter.Seq2[Key, *Record] {
 	}
 }
 
-// With is rs with these records, in the place of those with the same keys.
+// With is rs with these records, in the place of those with the same keys. Many at once cost far less than one by one.
 func (rs Records) With(records ...*Record) Records {
-	for _, r := range records {
-		var added bool
-		if rs.root, added = rs.root.with(r, hashOf(r.Key), 0); added {
-			rs.count++
-		}
-	}
+	var added int
+	rs.root, added = rs.root.withAll(records, 0)
+	rs.count += added
 	return rs
 }
 
@@ -129,6 +126,35 @@ func (n *node) each(yield func(*Record) bool) bool {
 		return !slices.ContainsFunc(n.children[:], func(child *node) bool { return !child.each(yield) })
 	}
 	return n == nil || !slices.ContainsFunc(n.records, func(r *Record) bool { return !yield(r) })
+}
+
+// withAll is with for many records. It copies each branch once, and not once for each record.
+func (n *node) withAll(records []*Record, depth int) (next *node, added int) {
+	// A leaf takes them one by one, until it has become a branch.
+	for len(records) == 1 || (len(records) > 0 && !n.branches()) {
+		var isNew bool
+		n, isNew = n.with(records[0], hashOf(records[0].Key), depth)
+		if isNew {
+			added++
+		}
+		records = records[1:]
+	}
+	if len(records) == 0 {
+		return n, added
+	}
+
+	var parts [1 << branchBits][]*Record
+	for _, r := range records {
+		at := branchOf(hashOf(r.Key), depth)
+		parts[at] = append(parts[at], r)
+	}
+	children := *n.children
+	for at, part := range parts {
+		var more int
+		children[at], more = children[at].withAll(part, depth+1)
+		added += more
+	}
+	return &node{children: &children}, added
 }
 
 func (n *node) with(r *Record, hash uint64, depth int) (next *node, added bool) {

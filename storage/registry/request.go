@@ -49,7 +49,7 @@ func (m *Machine) answerAgainLocked(made *Sweep, origin proto.Origin, ids []prot
 	if made.Origin != origin || !slices.Equal(made.Cells, ids) {
 		return Reply{Refused: refusal}
 	}
-	reply := m.countCellsLocked(origin, ids, nil)
+	reply := m.countCellsLocked(origin, ids)
 	reply.Sweep = made.ID
 	return reply
 }
