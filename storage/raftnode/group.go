@@ -39,7 +39,9 @@ type group struct {
 	abilities atomic.Pointer[func(context.Context) []string]
 	// fingerprint is nil until OfferFingerprint.
 	fingerprint atomic.Pointer[func() string]
-	// watching ends with watchForRemoval.
+	// level is when the leader was last known to have applied no more than this node, or nil.
+	level atomic.Pointer[time.Time]
+	// watching ends with watchForRemoval and watchLevel.
 	watching sync.WaitGroup
 	// isLeftOut is what noteMembership has found last.
 	isLeftOut atomic.Bool

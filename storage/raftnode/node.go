@@ -132,6 +132,7 @@ func (n *Node) start(logger hclog.Logger) error {
 	n.stream.status.Store(&status)
 	go n.maintain(maintained) // joined by Close
 	n.group.watching.Go(func() { n.watchForRemoval(maintained) })
+	n.group.watching.Go(func() { n.watchLevel(maintained) })
 	return nil
 }
 

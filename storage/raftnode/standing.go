@@ -70,8 +70,10 @@ func (l checkedLog) holds(p position) bool {
 // Standing returns how old View may be at most, and whether this node is of use: it leads and has applied all of its
 // log, or it follows a leader and is at most some seconds behind.
 //
-// The age counts from when the node last knew that it had all committed entries. Heartbeats do not tell a follower
-// that. A leader has age 0 while a majority answers it, though only Consistent proves that it still leads.
+// The age counts from when the node last knew that it had all committed entries, or all that the leader had
+// applied. Heartbeats do not tell a follower that.
+//
+// A leader has age 0 while a majority answers it, though only Consistent proves that it still leads.
 func (n *Node) Standing() (age time.Duration, ready bool) {
 	if n.leadsWithAllApplied() {
 		age = time.Since(n.lastFollowed())
@@ -91,6 +93,9 @@ func (n *Node) Standing() (age time.Duration, ready bool) {
 	waiting := n.firstUnapplied()
 	if waiting != nil && waiting.AppendedAt.Before(current) { // by the leader's clock
 		current = waiting.AppendedAt
+	}
+	if level := n.group.level.Load(); level != nil && level.After(current) {
+		current = *level
 	}
 	age = max(time.Since(current), 0)
 	isFollowing := n.LeaderID() != "" && !n.IsLeader()
