@@ -22,6 +22,8 @@ type entry struct {
 	stacks map[Stack]int
 	sweeps map[proto.MatrixID]int
 	inWork int
+	// untouched counts the cells that have no fact; see isUntouched.
+	untouched int
 	// steps has every step that a result has had.
 	steps map[proto.Bytes]bool
 	// table is nil if the entry has changed since its last snapshot.
@@ -98,6 +100,29 @@ func (e *entry) replace(id proto.CellID, f *Fact) {
 	}
 	if changed := cmp.Or(f, old); changed != nil && len(e.steps) > 1 {
 		e.keepFinest(changed)
+	}
+}
+
+// isUntouched reports whether a cell has only been submitted, and perhaps cancelled. It shows nothing about its job, so
+// it is only counted. Questions would otherwise wait until all cells of a large submission have been read.
+func isUntouched(r *registry.Record) bool {
+	if r == nil || r.Check != nil || r.Recheck != nil {
+		return false
+	}
+	hasPast := len(r.Earlier) > 0 || len(r.Carried) > 0 || r.Variation != nil
+	hasBegun := len(r.Runs) > 0 || r.Prediction != nil
+	isOpen := r.Settled == nil || r.Settled.State == proto.CellCancelled
+	return isOpen && !hasPast && !hasBegun
+}
+
+// countUntouched adds a record to the counts if it is untouched, or removes it. by is 1 or -1.
+func (e *entry) countUntouched(r *registry.Record, by int) {
+	if !isUntouched(r) {
+		return
+	}
+	e.untouched += by
+	if r.Settled == nil {
+		e.inWork += by
 	}
 }
 

@@ -191,7 +191,11 @@ func (x *Index) followLocked(view registry.View) {
 	x.followIncreasesLocked(view.Inventory.Increases)
 	for before, after := range view.Records.Since(x.records) {
 		r := cmp.Or(after, before)
-		x.changeLocked(r.Key.Origin, r.Group(), func(e *entry) { e.replace(r.Key.Cell, x.readLocked(view, after)) })
+		x.changeLocked(r.Key.Origin, r.Group(), func(e *entry) {
+			e.countUntouched(before, -1)
+			e.countUntouched(after, 1)
+			e.replace(r.Key.Cell, x.readLocked(view, after))
+		})
 	}
 	x.followFitsLocked(view)
 	x.seen = seen{view.Records, view.Coefficients, view.History, view.Inventory.Increases}
@@ -215,9 +219,9 @@ func (x *Index) followIncreasesLocked(now registry.Increases) {
 	}
 }
 
-// readLocked returns nil for nil, and for the cell of a spot check. Reader.Open adds those.
+// readLocked returns nil for nil, for an untouched cell, and for the cell of a spot check, which Reader.Open adds.
 func (x *Index) readLocked(view registry.View, newest *registry.Record) *Fact {
-	if newest == nil || newest.Recheck != nil {
+	if newest == nil || newest.Recheck != nil || isUntouched(newest) {
 		return nil
 	}
 	f := Read(view.WithLastResult(newest))
@@ -277,7 +281,7 @@ func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*en
 	change(e)
 	x.countDriverLocked(e, 1)
 	e.table = nil
-	if len(e.facts)+len(e.fits) == 0 {
+	if len(e.facts)+len(e.fits)+e.untouched == 0 {
 		delete(x.entries[workload], variant)
 	}
 }
