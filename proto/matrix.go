@@ -80,6 +80,8 @@ type Report struct {
 	Counts       Counts         `json:"counts"`
 	Cells        []CellReport   `json:"cells"`
 	Coefficients []Coefficients `json:"coefficients"`
+	// Omitted is zero unless the report is brief; see Brief.
+	Omitted OmittedCells `json:"omitted,omitzero" doc:"With brief=true, the cells that cells leaves out."`
 	// Missing lists the sweep's groups that lack a formula; the coordinator that answers fills it in.
 	Missing []MissingFormula `json:"missing,omitempty"`
 	// Rollout is nil for a sweep that has to do with no new stack.

@@ -74,6 +74,17 @@ func (c *Client) Sweep(ctx context.Context, id proto.MatrixID) (proto.Report, er
 	return ask[proto.Report](ctx, c, http.MethodGet, "/v1/sweeps/"+url.PathEscape(string(id)), nil)
 }
 
+// BriefSweep is Sweep with only the cells that a screen needs, as proto.Report.Brief chooses them.
+func (c *Client) BriefSweep(ctx context.Context, id proto.MatrixID) (proto.Report, error) {
+	path := "/v1/sweeps/" + url.PathEscape(string(id)) + "?brief=true"
+	report, err := ask[proto.Report](ctx, c, http.MethodGet, path, nil)
+	if HasCause(err, proto.ProblemUnknownParameter) { // a coordinator of release 0.15.0
+		report, err = c.Sweep(ctx, id)
+		report = report.Brief()
+	}
+	return report, err
+}
+
 // Sweeps lists all sweeps.
 func (c *Client) Sweeps(ctx context.Context) (SweepList, error) {
 	return ask[SweepList](ctx, c, http.MethodGet, "/v1/sweeps", nil)

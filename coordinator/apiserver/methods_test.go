@@ -60,6 +60,9 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		"Sweeps":   func(ctx context.Context) error { return only(client.Sweeps(ctx)) },
 		"Cancel":   func(ctx context.Context) error { return only(client.Cancel(ctx, reply.Matrix.ID)) },
 		"Agents":   func(ctx context.Context) error { return only(client.Agents(ctx)) },
+		"BriefSweep": func(ctx context.Context) error {
+			return only(client.BriefSweep(ctx, reply.Matrix.ID))
+		},
 		"Drain": func(ctx context.Context) error {
 			if err := c.queue.Announce(ctx, proto.AgentInfo{ID: "gpu-1"}, time.Minute); err != nil {
 				return err

@@ -52,6 +52,7 @@ func (s *server) registerSweeps(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Status and results of a sweep"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
+			Brief         bool   `query:"brief" doc:"of a sweep with over 500 cells, list only a sample"`
 			Authorization string `header:"Authorization" hidden:"true"`
 		}) (*body[api.SweepReport], error) {
 			view, at := s.look()
@@ -93,6 +94,9 @@ func (s *server) registerSweeps(h huma.API) {
 				report.Waits = s.waits(ctx, sweep.ID, in.Authorization, forAgents)
 			}
 			report.Waits = append(report.Waits, panics...)
+			if in.Brief {
+				report = report.Brief()
+			}
 			return &body[api.SweepReport]{api.SweepReport{Report: report, AgeSeconds: at.AgeSeconds}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},

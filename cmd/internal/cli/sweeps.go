@@ -14,10 +14,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// Sweeps reads a fleet's sweeps; see api.Client.
+type Sweeps interface {
+	Sweep(ctx context.Context, id proto.MatrixID) (proto.Report, error)
+	Sweeps(ctx context.Context) (api.SweepList, error)
+}
+
 // SweepNamed asks for a sweep by its id or its matrix's name, which means the
 // newest sweep of that name; repeats that a comparison asked for have the name too
 // and are not meant.
-func (a *App) SweepNamed(ctx context.Context, client *api.Client, name string) (proto.Report, error) {
+func (a *App) SweepNamed(ctx context.Context, client Sweeps, name string) (proto.Report, error) {
 	report, missing := client.Sweep(ctx, proto.MatrixID(name))
 	if !HasCode(missing, api.CodeNotFound, api.CodeUnavailable) {
 		return report, a.Explain(missing)

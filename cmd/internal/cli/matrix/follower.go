@@ -12,6 +12,25 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
+// screenReader reads of a sweep only what its screen shows, unless isWhole is set.
+type screenReader struct {
+	*api.Client
+	isWhole bool
+}
+
+// readerFor returns a reader of what the command prints. --json and --explain print every cell.
+func (a *app) readerFor(client *api.Client) screenReader {
+	return screenReader{client, a.JSON || a.explain}
+}
+
+// Sweep reads a sweep's report.
+func (r screenReader) Sweep(ctx context.Context, id proto.MatrixID) (proto.Report, error) {
+	if r.isWhole {
+		return r.Client.Sweep(ctx, id)
+	}
+	return r.BriefSweep(ctx, id)
+}
+
 // sweepReader is what a follower asks; see api.Client.
 type sweepReader interface {
 	Progress(ctx context.Context, id proto.MatrixID) (api.SweepProgress, error)

@@ -219,7 +219,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 
 // printStarted tells of a sweep that the command does not wait for.
 func (a *app) printStarted(ctx context.Context, client *api.Client, reply coordinator.SubmitReply) error {
-	sweep := follower{client: client, id: reply.Matrix.ID}
+	sweep := follower{client: screenReader{Client: client}, id: reply.Matrix.ID}
 	if report, err := sweep.look(ctx, time.Now()); err == nil {
 		a.TellWaits(report.Waits)
 	}
@@ -247,16 +247,17 @@ cell's boundary, cap and reserve. The last two are those that quota recommend gi
 SWEEP is a sweep id, or a matrix name (meaning its newest sweep).`,
 		Example: "  fleetctl matrix status nightly\n  fleetctl matrix status nightly-2794c5ed --watch",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
-			find := a.SweepNamed
 			if wait || watch {
-				find = a.sweepAwaited
+				report, err := a.sweepAwaited(ctx, screenReader{Client: client}, args[0])
+				if err != nil {
+					return err
+				}
+				return a.follow(ctx, client, report.Matrix.ID, watch)
 			}
-			report, err := find(ctx, client, args[0])
+
+			report, err := a.SweepNamed(ctx, a.readerFor(client), args[0])
 			if err != nil {
 				return err
-			}
-			if wait || watch {
-				return a.follow(ctx, client, report.Matrix.ID, watch)
 			}
 			a.TellWaits(report.Waits)
 			return a.printStatus(ctx, client, report)
@@ -269,7 +270,7 @@ SWEEP is a sweep id, or a matrix name (meaning its newest sweep).`,
 
 // sweepAwaited is sweepNamed for those who wait anyway: a fleet that does not
 // answer for a moment is waited for, and said.
-func (a *app) sweepAwaited(ctx context.Context, client *api.Client, name string) (proto.Report, error) {
+func (a *app) sweepAwaited(ctx context.Context, client cli.Sweeps, name string) (proto.Report, error) {
 	deadline, said := time.Now().Add(silenceLimit), false
 	for range cli.Poll(ctx, followEvery) {
 		report, err := a.SweepNamed(ctx, client, name)
@@ -305,7 +306,7 @@ func (a *app) follow(ctx context.Context, client *api.Client, id proto.MatrixID,
 	p.watch = watch
 	p.verbose = a.Verbose()
 	p.explain = a.explain
-	report, err := awaitSettled(ctx, client, id, p)
+	report, err := awaitSettled(ctx, a.readerFor(client), id, p)
 	if err != nil {
 		return a.Explain(err)
 	}

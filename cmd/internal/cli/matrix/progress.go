@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/statustext"
@@ -178,7 +177,7 @@ func (p *progress) screen(r proto.Report) {
 		room = max(0, min(room, rows-2-len(lines)))
 	}
 	if len(open) > room {
-		open = append(open[:room:room], fmt.Sprintf("  and %d more in progress", len(open)-room))
+		open = append(open[:room:room], fmt.Sprintf("  and %d more in progress", len(open)+r.Omitted.InWork-room))
 	}
 	for _, line := range open {
 		if columns > 0 && len([]rune(line)) > columns { // a line each, whatever it takes
@@ -199,8 +198,7 @@ func (p *progress) screen(r proto.Report) {
 func inWork(r proto.Report) (open []string) {
 	name := cellNamer(r.Cells)
 	for _, c := range r.Cells {
-		unverified := c.State == proto.CellPredicted && r.State == "running"
-		if c.State != proto.CellRunning && c.State != proto.CellRecorded && !unverified {
+		if !r.IsInWork(&c) {
 			continue
 		}
 		state := wording.CellProgress(c)
@@ -279,7 +277,7 @@ const (
 
 // awaitSettled polls a sweep until it has ended and its formulas are final. A coordinator
 // that does not answer for a moment is waited for; ctx ends the wait, and so does a task that panics.
-func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p *progress) (proto.Report, error) {
+func awaitSettled(ctx context.Context, client sweepReader, id proto.MatrixID, p *progress) (proto.Report, error) {
 	defer p.done()
 	var silentSince time.Time
 	var last proto.Report

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
@@ -31,7 +30,7 @@ type sweepStatus struct {
 func (a *app) printStatus(ctx context.Context, client *api.Client, r proto.Report) error {
 	status := sweepStatus{r, askStanding(ctx, client, r)}
 	err := a.Show(status, func(w io.Writer) {
-		a.writeStatus(w, status, askQuotas(ctx, client, lists.Keep(a.chooseCells(r.Cells), hasBoundary)))
+		a.writeStatus(w, status, askQuotas(ctx, client, lists.Keep(a.chooseCells(r), hasBoundary)))
 	})
 	if err != nil || r.State == registry.SweepRunning || r.Counts.Failed == 0 {
 		return err
@@ -42,39 +41,23 @@ func (a *app) printStatus(ctx context.Context, client *api.Client, r proto.Repor
 
 func hasBoundary(c proto.CellReport) bool { return c.Boundary.Boundary > 0 }
 
-// Nobody reads a table of more than mostRows cells, and each row takes a question. Such a sweep shows sampleRows.
-const (
-	mostRows   = 500
-	sampleRows = 50
-)
-
-// chooseCells returns the cells that the table shows. Of a large sweep they are evenly spread, among those with a
-// boundary if there are any.
-func (a *app) chooseCells(cells []proto.CellReport) (sample []proto.CellReport) {
-	if a.explain || len(cells) <= mostRows {
-		return cells
+// chooseCells returns the cells that the table shows. Each takes a question, so of a large sweep they are a sample.
+func (a *app) chooseCells(r proto.Report) []proto.CellReport {
+	if a.explain || len(r.Cells)+r.Omitted.Cells <= proto.MostRows {
+		return r.Cells
 	}
-	if slices.ContainsFunc(cells, hasBoundary) {
-		cells = lists.Keep(cells, hasBoundary)
-	}
-	if len(cells) <= sampleRows {
-		return cells
-	}
-	for i := range sampleRows {
-		sample = append(sample, cells[i*(len(cells)-1)/(sampleRows-1)])
-	}
-	return sample
+	return lists.Map(proto.SampleCells(r.Cells), func(i int) proto.CellReport { return r.Cells[i] })
 }
 
 // writeCells writes the table, and says if it leaves cells out.
 func (a *app) writeCells(w io.Writer, r proto.Report, quotas cellQuotas) {
 	all := r.Cells
-	r.Cells = a.chooseCells(all)
+	r.Cells = a.chooseCells(r)
 	cellTables{report: r, quotas: quotas, names: nameSettings(all), explain: a.explain}.write(w)
-	if len(r.Cells) < len(all) {
+	if total := len(all) + r.Omitted.Cells; len(r.Cells) < total {
 		const form = "The table, and what is said above of its trust, covers %d of the %d cells. " +
 			"--explain or --json shows them all."
-		cli.WriteText(w, "", fmt.Sprintf(form, len(r.Cells), len(all)))
+		cli.WriteText(w, "", fmt.Sprintf(form, len(r.Cells), total))
 	}
 }
 
@@ -178,7 +161,7 @@ func describeResult(r proto.Report) string {
 
 // describeCells says why cells have failed, and what else there is to know about them.
 func describeCells(r proto.Report, explain bool) []string {
-	lines := describeCellReasons(r.Cells)
+	lines := describeCellReasons(r)
 	if explain || r.State == registry.SweepRunning {
 		lines = append(lines, lists.Map(r.ExtraRuns, describeExtraRuns)...)
 	}
@@ -207,19 +190,29 @@ func describeExtraRuns(extra proto.ExtraRuns) string {
 }
 
 // describeCellReasons returns one line for all the cells that say the same of themselves.
-func describeCellReasons(cells []proto.CellReport) (lines []string) {
+func describeCellReasons(r proto.Report) (lines []string) {
 	const mostNamed = 3
-	name := cellNamer(cells)
-	withReason := lists.Keep(cells, func(c proto.CellReport) bool { return c.Reason != "" })
+	name := cellNamer(r.Cells)
+	withReason := lists.Keep(r.Cells, func(c proto.CellReport) bool { return c.Reason != "" })
 	stateAndReason := func(c proto.CellReport) string { return string(c.State) + c.Reason }
 	for _, same := range lists.Group(withReason, stateAndReason) {
-		label := "Note on " + lists.Counted(len(same), "cell")
+		count := len(same) + r.Omitted.CountLike(same[0])
+		label := "Note on " + lists.Counted(count, "cell")
 		if same[0].State == proto.CellFailed {
-			label = lists.Counted(len(same), "cell") + " failed"
+			label = lists.Counted(count, "cell") + " failed"
 		}
-		names := lists.JoinFirst(lists.Map(same, name), mostNamed)
+
+		named := same[:min(len(same), mostNamed)]
+		names := strings.Join(lists.Map(named, name), ", ")
+		if count > len(named) {
+			names += fmt.Sprintf(" and %d more", count-len(named))
+		}
 		reason := strings.Join(strings.Fields(same[0].Reason), " ")
 		lines = append(lines, fmt.Sprintf("%s: %s (%s)", label, reason, names))
+	}
+
+	if others := r.Omitted.OtherReasons; others > 0 {
+		lines = append(lines, "--explain shows the notes and failures of "+lists.Counted(others, "other cell")+".")
 	}
 	return lines
 }
