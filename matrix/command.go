@@ -73,24 +73,16 @@ func resolveCommand(w proto.Workload, asked, all []proto.AgentInfo) (resolved pr
 	}
 	switch texts := slices.Sorted(maps.Keys(who)); {
 	case len(texts) > 1:
-		upgrade := ""
-		if slices.ContainsFunc(texts, hasParams) {
-			upgrade = "; a command with parameters needs agents of 0.12.0 or later"
-		}
 		for i, text := range texts {
 			texts[i] = fmt.Sprintf("%s has %.200s", slices.Min(who[text]), cmp.Or(text, "none"))
 		}
-		return w, fmt.Sprintf("agents differ in the command %s (%s): start them all with the same configuration%s",
-			name, strings.Join(texts[:min(3, len(texts))], "; "), upgrade)
+		return w, fmt.Sprintf("agents differ in the command %s (%s): start them all with the same configuration",
+			name, strings.Join(texts[:min(3, len(texts))], "; "))
 	case len(texts) == 0 || texts[0] == "":
 		return w, fmt.Sprintf("no agent for these cells has the command %s: %s", name, commandAdvice(name, others))
 	default:
 		return w.WithCommand(texts[0]), ""
 	}
-}
-
-func hasParams(text string) bool {
-	return slices.ContainsFunc(proto.Placeholders(text), func(name string) bool { return !proto.IsReservedParam(name) })
 }
 
 // refuseCommandParams says why some cells would not give a command the parameters that it has, or "".

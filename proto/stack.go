@@ -65,7 +65,7 @@ type AgentInfo struct {
 	QuotaKinds []QuotaKind `json:"quota_kinds"`
 	// Commands are the texts of the commands that it may run, by name.
 	Commands map[string]string `json:"commands,omitempty"`
-	// TakesChecks is always set. Without it, a leader of 0.14.0 would ask the agent for no checks.
+	// TakesChecks is always set. No coordinator reads it, but the API's documents promise it.
 	TakesChecks bool `json:"takes_checks,omitempty"`
 	// WatchesJobs says that its runs have a Manifest, and that it answers Control.Jobs in Jobs.
 	WatchesJobs bool               `json:"watches_jobs,omitempty" doc:"Whether the agent notices changes of the jobs' files."`

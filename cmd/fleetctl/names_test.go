@@ -8,7 +8,6 @@ import (
 	"testing"
 )
 
-// countReserves also checks the copy that a rollout's report keeps for fleetctl 0.14.0.
 func countReserves(t *testing.T, document any) (found int) {
 	t.Helper()
 	switch parts := document.(type) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -73,5 +74,27 @@ func TestDataOfVersion5OpensUnchangedAndGoesOnInVersion6(t *testing.T) {
 	n = open(t, cfg)
 	if ready(t, leader(t, n)); n.View().Content() != want {
 		t.Error("the state is another after a restart")
+	}
+}
+
+// An old coordinator could not read the snapshot that such a restore sends it.
+func TestRestoreOfANewerBackupWaitsForTheUpgrade(t *testing.T) {
+	t.Parallel()
+	n := lone(t, t.TempDir())
+	view := must(registry.ReadBackup(gunzip(t, "testdata/version5.backup")))(t)
+	for _, record := range view.Records.All() {
+		if len(record.Runs) > 0 {
+			record.Runs[0].Steps = &proto.Steps{Settling: "of the newest format"}
+		}
+	}
+	var backup bytes.Buffer
+	must(0, view.WriteBackup(&backup))(t)
+
+	for i, want := range []error{registry.ErrOldMember, nil} {
+		member := registry.Member{ID: "n1", API: "http://n1:1", CommandVersion: registry.OldestPeerFormat + i}
+		propose(t, n, registry.Command{SetMember: &registry.SetMember{Member: member}})
+		if _, err := n.Restore(patient(t), bytes.NewReader(backup.Bytes()), true); !errors.Is(err, want) {
+			t.Errorf("with a member of version %d: %v, want %v", member.CommandVersion, err, want)
+		}
 	}
 }

@@ -62,8 +62,6 @@ type readers struct {
 	endAgent func(syscall.Signal)
 	growths  int
 	clients  map[string]*api.Client // of pullQuota alone
-	// knowsAllowUntrusted is false for release 0.14.0, which gives estimates unasked.
-	knowsAllowUntrusted bool
 
 	mu    sync.Mutex // guards pulls
 	pulls map[string][]pull
@@ -83,7 +81,6 @@ func TestReadersInChaos(t *testing.T) {
 	config.ConfigOf = routed(t, net.via)
 	r := &readers{world: start(t, config), net: net, pulls: map[string][]pull{}, endAgent: func(syscall.Signal) {}}
 	r.clients = map[string]*api.Client{}
-	r.knowsAllowUntrusted = strings.Contains(r.cli("quota", "recommend", "--help").out, "--allow-untrusted")
 	r.finish(r.submitJob("job", "[128, 256]"))
 	r.putFirst(0)
 	stop := r.startReaders()
@@ -273,9 +270,7 @@ func (r *readers) startReaders() (stop func()) {
 			"quota":   "/v1/quota?seq_len=256",
 			"formula": "/v1/coefficients?target=reserve&env=none&seq_len=256&batch=1&compact=true",
 		} {
-			if r.knowsAllowUntrusted {
-				path += "&allow_untrusted=true"
-			}
+			path += "&allow_untrusted=true"
 			ask := func(ctx context.Context, _ string) (pull, error) { return pullDirectly(ctx, c.API+path) }
 			r.all = append(r.all, reader{"coordinator " + c.ID + ", " + kind, kind, true, often / 2, ask})
 		}
@@ -352,10 +347,7 @@ func pullFormula(ctx context.Context, servers string) (pull, error) {
 func warnsOfAge(text string) bool { return strings.Contains(text, "seconds old") }
 
 func (r *readers) pullWithFleetctl(ctx context.Context, servers string) (pull, error) {
-	arguments := []string{"quota", "recommend", "--seq-len", "256", "--json", "--server", servers}
-	if r.knowsAllowUntrusted {
-		arguments = append(arguments, "--allow-untrusted")
-	}
+	arguments := []string{"quota", "recommend", "--seq-len", "256", "--json", "--server", servers, "--allow-untrusted"}
 	return pullWithCommand(exec.CommandContext(ctx, r.program, arguments...))
 }
 

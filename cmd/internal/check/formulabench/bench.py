@@ -85,7 +85,6 @@ class Fleet(NamedTuple):
     server: str
     # The id of its first process.
     pid: int
-    logs: Path
 
 
 @contextlib.contextmanager
@@ -103,7 +102,7 @@ def start_fleet(args: argparse.Namespace, program: str, job: str, script: Comman
                 time.sleep(0.5)
             while len(fetch(found[0], "agents").get("agents") or []) < args.agents:
                 time.sleep(0.5)
-            yield Fleet(program, found[0], fleet.pid, Path(work, "data/logs"))
+            yield Fleet(program, found[0], fleet.pid)
         finally:
             fleet.send_signal(signal.SIGINT)
             fleet.wait()
@@ -148,7 +147,7 @@ def follow(fleet: Fleet, job: str, axes: dict[str, list[int]]) -> tuple[float, C
                 last_cell = min(last_cell, time.monotonic())
                 if list_caps(fleet.server, workload=job, origin="simulated", **largest):
                     first_formula = time.monotonic()
-    return first_formula - last_cell, describe_cost(fetch(fleet.server, f"sweeps/{sweep}"), fleet.logs, meter.seconds)
+    return first_formula - last_cell, describe_cost(fetch(fleet.server, f"sweeps/{sweep}"), meter.seconds)
 
 
 def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
@@ -156,10 +155,7 @@ def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
     try:
         with urllib.request.urlopen(f"{server}/v1/{path}?{urllib.parse.urlencode(query)}", timeout=600) as response:
             return json.load(response)
-    except urllib.error.HTTPError as refusal:
-        # Release 0.14.0 does not know that parameter, and gives untrusted answers without it.
-        if query.pop("allow_untrusted", None) and json.load(refusal).get("cause") == "unknown_parameter":
-            return fetch(server, path, **query)
+    except urllib.error.HTTPError:
         return {}
 
 

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import statistics
 from pathlib import Path
 from typing import Any, NamedTuple
 
 # The geometric mean is taken over the four public scripts and one that uses Trainer.
 JOBS_IN_MEAN = ("word_language_model", "nanoGPT", "TCN", "lltm", "trainer")
-# Release 0.14.0 has no count of its runs, but its agents log one of these lines for each.
-RUN_IN_LOG = re.compile(r'msg="(run finished|repeating a )')
 HEADER = """
 Runs are all starts of the job. Busy seconds are the processor time of the agents and all their processes, from the
 submission to the last test run.
@@ -73,10 +70,9 @@ class Cost(NamedTuple):
     fresh_because: str
 
 
-def describe_cost(report: dict[str, Any], logs: Path, seconds: float) -> Cost:
-    """Takes a sweep's status, and the folder with its fleet's logs."""
-    logged = sum(len(RUN_IN_LOG.findall(log.read_text())) for log in logs.glob("agent*.log"))
-    runs = sum(report.get("run_count", {}).values()) or logged
+def describe_cost(report: dict[str, Any], seconds: float) -> Cost:
+    """Takes a sweep's status, and the processor time of its agents."""
+    runs = sum(report.get("run_count", {}).values())
     boundaries = {(cell["seq_len"], cell["batch"]): cell["boundary_bytes"] for cell in report["cells"]}
     return Cost(runs, seconds, boundaries, report.get("fresh_because", ""))
 

@@ -1,7 +1,6 @@
 package matrix
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -38,8 +37,7 @@ func describeProgress(r proto.Report, explain bool) string {
 	case isRunning && r.Backlog.Jobs() > 0 && !explain:
 		sentences = append(sentences, "It is waiting for the coordinator.")
 	case !isRunning && r.Checks.Left > 0:
-		done := cmp.Or(r.RunCount.Total(), r.Checks.Runs) // a coordinator of 0.14.0 counts only the latter
-		sentences = append(sentences, describeRunsDone(done, r.Checks.Left))
+		sentences = append(sentences, describeRunsDone(r.RunCount.Total(), r.Checks.Left))
 	}
 	if explain {
 		sentences = lists.AddNew(sentences, describeBacklog(r.Backlog))

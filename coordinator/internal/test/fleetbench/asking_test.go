@@ -62,9 +62,7 @@ func (f sweptFleet) askRound(into timings) {
 	for name, value := range c.Env {
 		job.Add("env", name+"="+value)
 	}
-	if f.refusesEstimates { // a sweep can take the trust from an answer, which must still be timed
-		job.Set("allow_untrusted", "true")
-	}
+	job.Set("allow_untrusted", "true") // an answer that is not trusted must be timed too
 	for _, q := range questions {
 		address := f.url + q.path(c, f.load) + "&" + job.Encode()
 		began := time.Now()

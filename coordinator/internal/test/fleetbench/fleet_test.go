@@ -25,8 +25,6 @@ type fleet struct {
 	url                string
 	client             *api.Client
 	agents             *agents
-	// refusesEstimates is false for builds up to 0.14.0, which do not know allow_untrusted.
-	refusesEstimates bool
 }
 
 func startFleet(b *testing.B, program string, play job) *fleet {
@@ -51,7 +49,6 @@ coordinators: [{id: a, raft: %q, api: %q, data_dir: %q}]
 	}) {
 		b.Fatal("the coordinator does not lead")
 	}
-	f.refusesEstimates = strings.Contains(f.get("/openapi.json"), "allow_untrusted")
 	f.agents = startAgents(b, queue, traces, play)
 	return f
 }

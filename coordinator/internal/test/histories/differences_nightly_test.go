@@ -164,23 +164,7 @@ var mayAlwaysDiffer = []intention{
 }
 
 // sinceLastRelease has the further ways in which this release is meant to differ from the last one.
-var sinceLastRelease = []intention{
-	{
-		`: a field is gone: .*\.(card_bytes|survive_bytes|margin_why|split|notes|at_most|bands_known|carried)\b`,
-		"it only repeated another field",
-	},
-	{`: a field is gone: \.(checked|fit)\.`, "the reasons and the pieces say that"},
-	{`quota: a field is gone: \.extrapolated$`, "the reasons say that"},
-	{
-		`quota: (a field has changed: \.reasons\.|a reason is (gone|new): remark$)`,
-		"a remark counts the test runs in place of the field checked; other reasons go by their codes",
-	},
-	{`quota: a reason is gone: bands_unknown$`, "it is a doubt now, so a cap that is known to pass does not get it"},
-	{
-		`^guessed quota: (an amount (fell|rose)|a field has changed: (.*(_bytes|\.bytes)|\.margins\.\w+)$)`,
-		"the margin for a guess follows the size of the guess",
-	},
-}
+var sinceLastRelease = []intention{}
 
 // explainDifference returns "" unless a kind of difference is intended.
 func explainDifference(kind string) string {

@@ -17,7 +17,7 @@ type sides struct {
 	// models has one for each side.
 	models []*Family
 	fixed  fixedTensors
-	// roundsUp says that no formula has the padding, which shows only in the peaks. Only releases up to 0.12.0 read it.
+	// roundsUp is only kept for the models that releases up to 0.15.0 have stored. Nothing reads it.
 	roundsUp bool
 }
 

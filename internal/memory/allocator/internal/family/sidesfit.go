@@ -95,7 +95,6 @@ func (c *comparison) findJumps(whole *Family, hasLoop bool, rough slack) *sides 
 		switch steps, areHigh := jumps.FindSteps(c.peaks); {
 		case areHigh:
 			found.Padding = steps
-			found.roundsUp = true
 		case steps.IsZero():
 			job := jumps.Job{Runs: c.peaks, Padding: c.padding, Unexplained: c.findUnexplained, HasLoop: hasLoop}
 			found.Sides = jumps.Split(job)
