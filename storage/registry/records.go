@@ -107,8 +107,10 @@ func (rs Records) read() {
 func (n *node) branches() bool { return n != nil && n.children != nil }
 
 func (n *node) find(key Key, depth int) *Record {
-	for hash := hashOf(key); n.branches(); depth++ {
-		n = n.children[branchOf(hash, depth)]
+	if n.branches() { // Since mostly asks leaves, which need no hash
+		for hash := hashOf(key); n.branches(); depth++ {
+			n = n.children[branchOf(hash, depth)]
+		}
 	}
 	if n != nil {
 		for _, r := range n.records {

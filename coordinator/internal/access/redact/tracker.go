@@ -41,8 +41,8 @@ func (t *Tracker) Follow(view registry.View) *Secrets {
 }
 
 func (t *Tracker) readLocked(view registry.View) {
-	for _, r := range view.Records.Since(t.view.Records) {
-		if r != nil {
+	for before, r := range view.Records.Since(t.view.Records) {
+		if before == nil { // a record never changes its cell
 			t.addLocked(r.Cell.Env, r.Cell.Workload.Params)
 		}
 	}

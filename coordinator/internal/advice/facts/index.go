@@ -189,9 +189,10 @@ func (x *Index) followLocked(view registry.View) {
 		x.resetLocked()
 	}
 	x.followIncreasesLocked(view.Inventory.Increases)
+	var known recentKeys
 	for before, after := range view.Records.Since(x.records) {
 		r := cmp.Or(after, before)
-		x.changeLocked(r.Key.Origin, r.Group(), func(e *entry) {
+		x.changeLocked(known.find(r.Key.Origin, r.Group()), func(e *entry) {
 			e.countUntouched(before, -1)
 			e.countUntouched(after, 1)
 			e.replace(r.Key.Cell, x.readLocked(view, after))
@@ -240,7 +241,7 @@ func (x *Index) followFitsLocked(view registry.View) {
 
 func (x *Index) fileFitLocked(key registry.GroupKey, set *registry.CoefficientSet, by int) {
 	x.catalog.countFit(key, set, by)
-	x.changeLocked(key.Origin, set.Models[0].Group, func(e *entry) { e.fileFit(set, by) })
+	x.changeLocked(withKeys(key.Origin, set.Models[0].Group), func(e *entry) { e.fileFit(set, by) })
 }
 
 // followSets calls change with -1 for each stored set that only the old map has, and then with 1 for each that only the
@@ -265,14 +266,14 @@ func followSets[V any](
 }
 
 // changeLocked changes the entry of a group. It creates the entry if needed, and deletes it once it is empty.
-func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*entry)) {
-	workload, variant := keysOf(origin, g)
+func (x *Index) changeLocked(g keyedGroup, change func(*entry)) {
+	workload, variant := g.workload, g.variant
 	if x.entries[workload] == nil {
 		x.entries[workload] = map[variantKey]*entry{}
 	}
 	e := x.entries[workload][variant]
 	if e == nil {
-		e = newEntry(origin, g)
+		e = newEntry(workload.origin, g.Group)
 		x.created++
 		e.changes.id = x.created
 		x.entries[workload][variant] = e
