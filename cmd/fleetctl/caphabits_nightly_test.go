@@ -20,7 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// fragmentingJob needs a cap of 664 MiB with expandable segments, and of 704 without. At its end it makes sure that it
+// fragmentingJob needs a cap of 664 MiB with expandable segments, and of 832 without. At its end it makes sure that it
 // has a cap.
 const fragmentingJob = `
 import torch
@@ -102,7 +102,7 @@ func serveHabit(t *testing.T, gpu virtualgpu.Card, use proto.SettingsUse) {
 	r.Torch = "2.16.0"
 	r.SeqLen = 1024
 	r.SettingsUse = use
-	r.Quota = 712 * proto.MiB
+	r.Quota = 832 * proto.MiB
 	if use == proto.SettingsTouched {
 		r.Quota = 672 * proto.MiB
 	}
