@@ -16,7 +16,8 @@ func TestARunSaysWhetherItsJobTouchesTheAllocatorsSettings(t *testing.T) {
 		head = "import os, subprocess, sys, torch\n" +
 			"OLD, NEW, VALUE = 'PYTORCH_CUDA' + '_ALLOC_CONF', 'PYTORCH' + '_ALLOC_CONF', '" + settings + "'\n"
 		launches = "if not sys.argv[1:]:\n" +
-			"    sys.exit(subprocess.call([sys.executable, 'job.py', 'child'], env={**os.environ, '" + older + "': VALUE}))"
+			"    env = {**os.environ, '" + older + "': VALUE}\n" +
+			"    sys.exit(subprocess.call([sys.executable, 'job.py', 'child'], env=env))"
 	)
 	for _, c := range []struct {
 		name, python, shell string

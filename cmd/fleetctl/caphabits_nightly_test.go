@@ -81,7 +81,8 @@ func capByWebhook(podsEnv string) capWay {
 	variable := regexp.MustCompile(`"name":"(PYTHONPATH|PYTORCH_\w+|OOMFLEET_CAP_BYTES)","value":"([^"]*)"`)
 	return func(t *testing.T) (env []string, told string) {
 		volume := t.TempDir()
-		if err := os.WriteFile(filepath.Join(volume, "sitecustomize.py"), []byte(recorder.CapHook()), 0o600); err != nil {
+		hook := filepath.Join(volume, "sitecustomize.py")
+		if err := os.WriteFile(hook, []byte(recorder.CapHook()), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		pod := `"oomfleet/workload": "fold", "oomfleet/seq-len": "1024", "oomfleet/gpu": "` + habitCard + `"`
@@ -119,7 +120,8 @@ func serveHabit(t *testing.T, gpu virtualgpu.Card, use proto.SettingsUse) {
 }
 
 func TestEachWayOfSettingACapWithEachHabitOfAJob(t *testing.T) {
-	const head = "import os\nOLD, NEW, VALUE = 'PYTORCH_CUDA_ALLOC_CONF', 'PYTORCH_ALLOC_CONF', 'expandable_segments:True'\n"
+	const head = "import os\nOLD, NEW = 'PYTORCH_CUDA_ALLOC_CONF', 'PYTORCH_ALLOC_CONF'\n" +
+		"VALUE = 'expandable_segments:True'\n"
 	habits := map[string]string{
 		"none":                 "",
 		"unless it is set":     "os.environ.setdefault(OLD, VALUE)",

@@ -126,6 +126,17 @@ func TestMeasureFormat(t *testing.T) {
 	}
 }
 
+func TestMeasurePrintsNoVariableForAJobThatSetsIt(t *testing.T) {
+	const habit = "import os\nos.environ.setdefault('PYTORCH_CUDA_ALLOC_CONF', 'expandable_segments:False')\n"
+	_, out, errs := measureScript(t, habit+steps, "--format", "env", "--no-stacks")
+	if strings.Contains(out, "export") || !strings.Contains(errs, "start it with: fleetctl run") {
+		t.Errorf("%s%s", out, errs)
+	}
+	if strings.Contains(errs, "--env PYTORCH") {
+		t.Errorf("the job is to be started with another variable than it was measured with: %s", errs)
+	}
+}
+
 // TestMeasureWrappedJob: a shell that hides the exit code does not make a pass.
 func TestMeasureWrappedJob(t *testing.T) {
 	_, _, errs := runWithScript(t, "import torch\na = torch.hold(300)\nraise KeyError('label')\nb = torch.hold(5000)",

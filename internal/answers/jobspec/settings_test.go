@@ -24,8 +24,9 @@ func answerForCommand(use proto.SettingsUse, env map[string]string) answer.Recom
 }
 
 func TestNoFormatPutsACapWhereTheJobMayTouchIt(t *testing.T) {
+	uses := []proto.SettingsUse{"", proto.SettingsUntouched, proto.SettingsTouched, proto.SettingsUnknown}
 	for _, format := range []string{Env, Slurm, Kubernetes, DRA} {
-		for _, use := range []proto.SettingsUse{"", proto.SettingsUntouched, proto.SettingsTouched, proto.SettingsUnknown} {
+		for _, use := range uses {
 			s, err := New(answerForCommand(use, nil), Options{Format: format})
 			var said string
 			if err != nil {

@@ -185,6 +185,7 @@ func jobsShare(t *testing.T, m *machine, limit string) {
 		{"--export-file=path.env", "srun env", limit},
 		{"--export-file=none.env", "srun /usr/bin/env", limit},
 		{"--comment=oomfleet:expandable:384 --export=ALL," + expandable, "srun env", expandable + "\n"},
+		{"--export=ALL,PYTORCH_CUDA_ALLOC_CONF=", "printenv PYTORCH_CUDA_ALLOC_CONF || echo CUDA none", "CUDA none"},
 		{"--gres=gpu:h200:1", "env", "CUDA_VISIBLE_DEVICES=0\n"},
 		{"--export=ALL", "sbatch --hold --gres=gpu:1 --comment=oomfleet:carried:385 --wrap=true", "length 385"},
 	} {
