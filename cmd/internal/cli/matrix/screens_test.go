@@ -179,6 +179,7 @@ func TestWatchInASmallTerminal(t *testing.T) {
 func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
 	r := aSweep()
 	r.State, r.Checks = "settled", proto.CheckProgress{Runs: 2, Left: 3, Misses: 1}
+	r.RunCount.OtherSizes = 2
 	r.Missing = []proto.MissingFormula{{Reason: proto.MissingTooFewCells}, {Reason: proto.MissingFitting, Message: "being fitted"}}
 	var out bytes.Buffer
 	p := &progress{w: &out, began: time.Now()}
