@@ -119,6 +119,22 @@ func serveHabit(t *testing.T, gpu virtualgpu.Card, use proto.SettingsUse) {
 	t.Setenv("OOMFLEET_SERVER", fleet.URL)
 }
 
+func wantNoVariable(t *testing.T, env []string, told, remedy string) {
+	t.Helper()
+	if env != nil || !strings.Contains(told, remedy) {
+		t.Errorf("the job gets %q, and is told: %s", env, told)
+	}
+}
+
+func wantCappedRun(t *testing.T, gpu *virtualgpu.GPU, python, script string, env []string) {
+	t.Helper()
+	job := exec.CommandContext(t.Context(), python, "-c", script)
+	job.Env = gpu.Environ(append(env, "PATH="+os.Getenv("PATH"), "OMP_NUM_THREADS=1", "OOMFLEET_REPORT=0"))
+	if output, err := job.CombinedOutput(); err != nil {
+		t.Errorf("with %q: %v\n%s", env, err, output)
+	}
+}
+
 func TestEachWayOfSettingACapWithEachHabitOfAJob(t *testing.T) {
 	const head = "import os\nOLD, NEW = 'PYTORCH_CUDA_ALLOC_CONF', 'PYTORCH_ALLOC_CONF'\n" +
 		"VALUE = 'expandable_segments:True'\n"
@@ -166,16 +182,9 @@ func TestEachWayOfSettingACapWithEachHabitOfAJob(t *testing.T) {
 				serveHabit(t, card, use)
 				env, told := way.setCap(t)
 				if use == proto.SettingsTouched && way.remedy != "" {
-					if env != nil || !strings.Contains(told, way.remedy) {
-						t.Errorf("the job gets %q, and is told: %s", env, told)
-					}
-					return
-				}
-
-				job := exec.CommandContext(t.Context(), python, "-c", head+code+fragmentingJob)
-				job.Env = gpu.Environ(append(env, "PATH="+os.Getenv("PATH"), "OMP_NUM_THREADS=1", "OOMFLEET_REPORT=0"))
-				if output, err := job.CombinedOutput(); err != nil {
-					t.Errorf("with %q: %v\n%s\n%.2000s", env, err, output, told)
+					wantNoVariable(t, env, told, way.remedy)
+				} else {
+					wantCappedRun(t, gpu, python, head+code+fragmentingJob, env)
 				}
 			})
 		}
