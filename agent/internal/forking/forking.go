@@ -69,7 +69,8 @@ func (s *Start) forgetComparisons() {
 
 // GroupOf returns the group of a cell.
 func (s *Start) GroupOf(cell proto.Cell) *Group {
-	family := fmt.Sprint(cell.Workload.WithJobVersion(""), cell.Driver, cell.ChunkSize, cell.QuotaKind)
+	workload := cell.Workload.WithJobVersion("") // its String leaves out the parameters
+	family := fmt.Sprintf("%q %q %q %d %q", workload.Name, workload.Params, cell.Driver, cell.ChunkSize, cell.QuotaKind)
 	key := family + proto.EnvString(cell.Env)
 	if s.groups[key] == nil {
 		s.groups[key] = &Group{start: s, key: key, family: family}

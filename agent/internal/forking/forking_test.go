@@ -110,3 +110,18 @@ func TestOnlyARunThatIsLongOnAnIdleMachineIsNotForked(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise the fork that repeats one precision's run would pass for the recording of another.
+func TestCellsWithOtherParametersShareNoComparison(t *testing.T) {
+	start := NewStart(Python{})
+	groupOf := func(params map[string]string) *Group {
+		return start.GroupOf(proto.Cell{Workload: proto.Workload{Name: "encode", Params: params}})
+	}
+	half := groupOf(map[string]string{"precision": "bfloat16"})
+	if groupOf(map[string]string{"precision": "float32"}) == half {
+		t.Error("two precisions are in one group")
+	}
+	if groupOf(map[string]string{"precision": "bfloat16", proto.ParamJobVersion: "2"}) != half {
+		t.Error("the version that the fleet has given a job makes another group")
+	}
+}
