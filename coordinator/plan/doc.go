@@ -59,8 +59,9 @@
 // # Check runs
 //
 // When a sweep's cells in a group have finished and the memory model is built from their recordings, the
-// group is fitted, whatever other sweeps are doing (neighbours.go, modelwait.go). The fit is committed together with check runs: records at sizes outside the
-// matrix that belong to no sweep's cells. Each is recorded once and replayed or, if that is
+// group is fitted, whatever other sweeps are doing (neighbours.go, modelwait.go). The fit is committed together
+// with check runs: records at sizes outside the matrix, which may be waiting cells of another sweep.
+// Each is recorded once and replayed or, if that is
 // not possible, run under the fleet's cap; if it fails there, it is bisected like any cell. Their recordings go into
 // the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
 // If the model has jumps, each round narrows them down by one run, so a search takes as many fits as runs.

@@ -153,28 +153,30 @@ func (f *Groups) see(v registry.View, c *cohort, before, rec *registry.Record) {
 		c.checking[rec.Key] = rec
 	}
 	isOldestRecording := rec.Recording() != nil && c.recorded.first() == rec // predicted cells take its torch
-	if hasSweepChanged || isOldestRecording {
+	if hasSweepChanged || isOldestRecording || c.mayChangeFit(v, before, rec, wasFitted) {
 		f.changed.add(c)
 	}
-	isOrWasCheck := rec.Check != nil || (before != nil && before.Check != nil)
-	if !wasFitted && !c.isFitted(rec) && !isOrWasCheck {
-		return
+}
+
+// mayChangeFit reports whether the cohort's groups have to be looked at after a change to a record. before is nil for a
+// new one.
+func (c *cohort) mayChangeFit(v registry.View, before, rec *registry.Record, wasFitted bool) bool {
+	isInFit := wasFitted || c.isFitted(rec) || rec.Check != nil
+	switch {
+	case before == nil:
+		return isInFit
+	case before.Check != rec.Check:
+		return true
+	case !isInFit:
+		return false
+	case isUnfinished(before) && c.isIdle() && c.servesUnfinishedSweep(v, rec):
+		// A large sweep may add runs to thousands of an earlier one's cells, and none of them starts a fit.
+		return false
 	}
-	if isOrWasCheck && before != nil && before.Check != rec.Check {
-		f.changed.add(c)
-		return
-	}
-	// A large sweep may add runs to thousands of an earlier one's cells, and none of them starts a fit.
-	wasAtWork := before != nil && isUnfinished(before)
-	if wasAtWork && c.isIdle() && c.servesUnfinishedSweep(v, rec) {
-		return
-	}
+
 	// A repeated recording changes no fit, and a sweep may bring thousands of them.
-	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) || len(before.Sweeps) != len(rec.Sweeps) {
-		f.changed.add(c)
-	} else if before.Excess() != rec.Excess() {
-		f.changed.add(c)
-	}
+	hasOtherResult := before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil)
+	return hasOtherResult || len(before.Sweeps) != len(rec.Sweeps) || before.Excess() != rec.Excess()
 }
 
 // update takes the committed coefficients and memory models, and finds what is due by now.

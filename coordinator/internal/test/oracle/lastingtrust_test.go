@@ -44,7 +44,7 @@ func (o *oracle) expectTrust(step scriptStep) (afterwards lastingTrust) {
 func (o *oracle) checkTrustAfter(command registry.Command) {
 	// Any run of a job with jumps may show one, and so contradict an answer.
 	mayShowJump := command.TakeResult != nil && o.Toy.Jump != toyfleet.Jump{}
-	// --remeasure --again tells the fleet to forget earlier runs, and so withdraws the check runs whose caps were wrong.
+	// --remeasure --again asks to forget earlier runs, and so withdraws the check runs whose caps were wrong.
 	withdrawsChecks := command.Retract != nil && o.isForgetting
 	if mayShowJump || withdrawsChecks {
 		o.undisturbed = lastingTrust{}
