@@ -23,8 +23,13 @@ func (s *server) hideSecrets(header http.Header, text []byte) []byte {
 
 // revealSecrets returns a request that asks for what its hidden values stand for.
 func (s *server) revealSecrets(r *http.Request) *http.Request {
+	// This spares /healthz the wait for the tracker, which reads every cell of a new sweep.
+	if r.URL.RawQuery == "" || !reads(r) {
+		return r
+	}
+
 	secrets := s.secrets.Follow(s.Registry.View())
-	if secrets == nil || !reads(r) {
+	if secrets == nil {
 		return r
 	}
 	r = r.Clone(r.Context())

@@ -41,9 +41,15 @@ func (t *Tracker) Follow(view registry.View) *Secrets {
 }
 
 func (t *Tracker) readLocked(view registry.View) {
+	var lastParams map[string]string // the cells of a sweep share theirs
 	for before, r := range view.Records.Since(t.view.Records) {
-		if before == nil { // a record never changes its cell
-			t.addLocked(r.Cell.Env, r.Cell.Workload.Params)
+		if before != nil { // a record never changes its cell
+			continue
+		}
+		t.addLocked(r.Cell.Env)
+		if params := r.Cell.Workload.Params; !registry.Same(params, lastParams) {
+			t.addLocked(params)
+			lastParams = params
 		}
 	}
 	addSet := func(set *registry.CoefficientSet) {
