@@ -343,7 +343,7 @@ func TestAllDriversRestsOnTheInventory(t *testing.T) {
 	forget()
 	wantAll(low, "after it was forgotten right after it signed off")
 	r.Must(r.Replica.Restore(beforeUpgrade))
-	wantAll(high, "after a backup without an inventory was restored")
+	wantAll(low, "after a backup that never knew it was restored")
 
 	_, err := r.Leader.Forget(t.Context(), []proto.AgentID{r.GPUs[0].ID})
 	if !errors.As(err, new(*coordinator.RefusedError)) {
