@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/upkeep"
+	storeupkeep "github.com/oomfleet/oomfleet/coordinator/upkeep"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -87,7 +87,7 @@ func (s *sim) collect() {
 		}
 		var err error
 		s.start(s.root, func() {
-			_, err = n.service.Collect(s.root, coordinator.CollectRequest{Keep: upkeep.LeastKeep})
+			_, err = n.service.Collect(s.root, coordinator.CollectRequest{Keep: storeupkeep.LeastKeep})
 		}, func() {
 			var refused *coordinator.RefusedError
 			if errors.As(err, &refused) && strings.Contains(refused.Why, "another fleet") {
