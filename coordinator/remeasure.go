@@ -10,7 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -25,15 +25,15 @@ const NothingOutdated = "no result is known to be out of date: name a matrix fil
 
 // catchUpWatch keeps what saves work from one plan to the next. It stays empty until somebody asks for one.
 type catchUpWatch struct {
-	tracker catchup.Tracker
+	tracker standing.Tracker
 	index   recommend.Index
 }
 
 // planCatchUp says which of the caller's sweeps are behind on today's GPUs.
-func (c *Coordinator) planCatchUp(ctx context.Context, online []proto.AgentInfo) *catchup.Plan {
+func (c *Coordinator) planCatchUp(ctx context.Context, online []proto.AgentInfo) *standing.Plan {
 	view := c.registry.View()
 	agents := inventory.List(view, online, c.queue.SignedOff(), c.now())
-	fleet := catchup.Fleet{View: view, Agents: agents, Index: &c.catchUp.index}
+	fleet := standing.Fleet{View: view, Agents: agents, Index: &c.catchUp.index}
 	if caller := ownership.CallerOf(ctx); !caller.MayChangeAll() {
 		fleet.IsOthers = func(origin proto.Origin, name string) bool {
 			_, err := caller.ClaimMatrix(view, origin, name)
@@ -101,9 +101,9 @@ func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (S
 	return reply, nil
 }
 
-func (c *Coordinator) listOrders(ctx context.Context, r SubmitRequest, online []proto.AgentInfo) []catchup.Order {
+func (c *Coordinator) listOrders(ctx context.Context, r SubmitRequest, online []proto.AgentInfo) []standing.Order {
 	orders := c.planCatchUp(ctx, online).Orders(r.Again)
-	return lists.Keep(orders, func(o catchup.Order) bool { return r.takesOrigin(o.Of.Origin) })
+	return lists.Keep(orders, func(o standing.Order) bool { return r.takesOrigin(o.Of.Origin) })
 }
 
 func (c *Coordinator) listWaitingSizesFor(ctx context.Context, r SubmitRequest) []jobstatus.Inquiry {
@@ -118,11 +118,11 @@ func (c *Coordinator) listWaitingSizesFor(ctx context.Context, r SubmitRequest) 
 func (c *Coordinator) addChangedCopies(
 	ctx context.Context, r SubmitRequest, online []proto.AgentInfo,
 ) (_ []proto.AgentInfo, notices matrix.Problems, err error) {
-	changed := lists.Keep(c.planCatchUp(ctx, online).Changed(), func(job catchup.Copy) bool {
+	changed := lists.Keep(c.planCatchUp(ctx, online).Changed(), func(job standing.Copy) bool {
 		return r.takesOrigin(job.Origin)
 	})
-	for _, jobs := range lists.Group(changed, func(job catchup.Copy) proto.Origin { return job.Origin }) {
-		asked := matrix.Expansion{Cells: lists.Map(jobs, func(job catchup.Copy) proto.Cell { return job.Like })}
+	for _, jobs := range lists.Group(changed, func(job standing.Copy) proto.Origin { return job.Origin }) {
+		asked := matrix.Expansion{Cells: lists.Map(jobs, func(job standing.Copy) proto.Cell { return job.Like })}
 		online, err = c.addUnknownCopies(ctx, jobs[0].Origin, &asked, online)
 		if err != nil {
 			return nil, nil, fmt.Errorf("store the changed jobs: %w", err)
@@ -133,7 +133,7 @@ func (c *Coordinator) addChangedCopies(
 }
 
 func (c *Coordinator) startOrder(
-	ctx context.Context, r SubmitRequest, order catchup.Order, online []proto.AgentInfo,
+	ctx context.Context, r SubmitRequest, order standing.Order, online []proto.AgentInfo,
 ) (SubmitReply, error) {
 	sweep := rollout.SweepOf(c.registry.View(), order)
 	sweep.Request = r.Request
@@ -157,8 +157,8 @@ func (c *Coordinator) catchUpAfter(ctx context.Context, reported *registry.Sweep
 	}
 	record := c.registry.View().ReportedRecord(reported)
 	request := SubmitRequest{Origin: reported.Origin, OnlyOrigin: true, By: reported.By}
-	isOfWorkload := func(o catchup.Order) bool { return o.Cells[0].Workload.Name == record.Cell.Workload.Name }
-	listDue := func() []catchup.Order { return lists.Keep(c.listOrders(ctx, request, online), isOfWorkload) }
+	isOfWorkload := func(o standing.Order) bool { return o.Cells[0].Workload.Name == record.Cell.Workload.Name }
+	listDue := func() []standing.Order { return lists.Keep(c.listOrders(ctx, request, online), isOfWorkload) }
 	for range listDue() {
 		orders := listDue() // starting one may change the others
 		if len(orders) == 0 {
@@ -192,10 +192,10 @@ func (c *Coordinator) remeasureUnnamedTwins(ctx context.Context, of registry.Add
 			twins = append(twins, twin)
 		}
 	}
-	ownerOf := func(r *registry.Record) proto.MatrixID { return catchup.FindOwner(view, r).ID }
+	ownerOf := func(r *registry.Record) proto.MatrixID { return standing.FindOwner(view, r).ID }
 	for _, owned := range lists.Group(twins, ownerOf) {
 		cells := lists.Map(owned, func(r *registry.Record) proto.Cell { return r.Cell })
-		sweep := rollout.SweepOf(view, catchup.Order{Of: view.Sweeps[ownerOf(owned[0])], Cells: cells, Remeasure: true})
+		sweep := rollout.SweepOf(view, standing.Order{Of: view.Sweeps[ownerOf(owned[0])], Cells: cells, Remeasure: true})
 		sweep.KeepVariation = of.KeepVariation
 		sweep.By = of.By
 		reply, err := c.add(ctx, sweep, true)

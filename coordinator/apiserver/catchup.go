@@ -11,7 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -43,13 +43,13 @@ const (
 )
 
 // planCatchUp says which sweeps are behind.
-func (s *server) planCatchUp(ctx context.Context, view registry.View) *catchup.Plan {
+func (s *server) planCatchUp(ctx context.Context, view registry.View) *standing.Plan {
 	agents := s.knownAgents(ctx)
-	return awaitPlan(func() *catchup.Plan {
+	return awaitPlan(func() *standing.Plan {
 		// Others get the plan too, so it does not end with this caller.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), planWithin)
 		defer cancel()
-		return s.behind.Plan(catchup.Fleet{
+		return s.behind.Plan(standing.Fleet{
 			View:    view,
 			Agents:  agents,
 			Index:   (*recommend.Index)(&s.subjects),
@@ -61,8 +61,8 @@ func (s *server) planCatchUp(ctx context.Context, view registry.View) *catchup.P
 
 // awaitPlan returns an incomplete plan if the real one takes longer than planWait, and lets that end by itself. A panic
 // goes to the caller, which makes a finding or an error of it.
-func awaitPlan(makePlan func() *catchup.Plan) *catchup.Plan {
-	made := make(chan *catchup.Plan, 1)
+func awaitPlan(makePlan func() *standing.Plan) *standing.Plan {
+	made := make(chan *standing.Plan, 1)
 	panicked := make(chan string, 1)
 	go func() {
 		defer func() {
@@ -78,6 +78,6 @@ func awaitPlan(makePlan func() *catchup.Plan) *catchup.Plan {
 	case p := <-panicked:
 		panic(p)
 	case <-time.After(planWait):
-		return &catchup.Plan{IsIncomplete: true}
+		return &standing.Plan{IsIncomplete: true}
 	}
 }

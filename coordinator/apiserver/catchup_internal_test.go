@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 )
 
@@ -16,9 +16,9 @@ func TestASlowPlanDoesNotHoldUpTheOtherFindings(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		began := time.Now()
-		plan := awaitPlan(func() *catchup.Plan {
+		plan := awaitPlan(func() *standing.Plan {
 			<-release
-			return &catchup.Plan{}
+			return &standing.Plan{}
 		})
 		if took := time.Since(began); took >= health.CheckTimeout || len(plan.Findings()) != 1 {
 			t.Errorf("after %s, the findings are %v", took, plan.Findings())
@@ -32,5 +32,5 @@ func TestAPlansPanicReachesItsCaller(t *testing.T) {
 			t.Errorf("the caller gets %s", p)
 		}
 	}()
-	awaitPlan(func() *catchup.Plan { panic("a broken invariant") })
+	awaitPlan(func() *standing.Plan { panic("a broken invariant") })
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/health"
@@ -16,7 +16,7 @@ import (
 // present is what has happened since the reports on some rollouts were made.
 type present struct {
 	view   registry.View
-	behind *catchup.Plan
+	behind *standing.Plan
 	// rollouts has at least those of the later sweeps of the same matrices.
 	rollouts []concludedRollout
 	isInUse  map[pool]bool
@@ -42,7 +42,7 @@ func (r *rollouts) readPresent(ctx context.Context, view registry.View, isWanted
 // isEarlier reports whether a sweep's report on a GPU model and driver is not about the last change. That is so if its
 // matrix has fallen behind again, or has a later rollout.
 func (p present) isEarlier(s *registry.Sweep, gpu, driver string, lead diff.Lead) bool {
-	cameLater := func(r catchup.Reason) bool {
+	cameLater := func(r standing.Reason) bool {
 		if lead.Action == diff.ActionNone && r.Next != health.NextWait { // so the report knows nothing of this
 			return true
 		}

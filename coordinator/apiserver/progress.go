@@ -15,7 +15,11 @@ import (
 )
 
 func (s *server) registerProgress(h huma.API) {
-	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "Progress of a sweep, without per-cell results"},
+	operation := huma.Operation{
+		OperationID: "progress", Method: http.MethodGet, Path: progressPath,
+		Summary: "Progress of a sweep, without per-cell results",
+	}
+	huma.Register(h, operation,
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
 			Authorization string `header:"Authorization" hidden:"true"`

@@ -17,7 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/access/redact"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/protocol"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/coordinator/internal/status/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
@@ -69,7 +69,7 @@ type server struct {
 	watchers     chan struct{} // a slot for each
 	tally        registry.Tally
 	subjects     quota.Index
-	behind       catchup.Tracker
+	behind       standing.Tracker
 	missing      missingFormulas
 	states       sweepstate.Tracker
 	denied       denials

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -20,7 +20,7 @@ import (
 // those of other matrices, since the policy's own answers rest on them too. Each cell is tried once for each growth.
 
 // SweepOf returns the submission for some cells that are missing or out of date.
-func SweepOf(v registry.View, order catchup.Order) registry.AddSweep {
+func SweepOf(v registry.View, order standing.Order) registry.AddSweep {
 	add := order.Sweep(v)
 	add.ID = SweepID(add.Origin, &matrix.Expansion{Name: add.Name, Search: add.Search, Cells: add.Cells})
 	return add
@@ -125,7 +125,7 @@ func listGrownCells(v registry.View) [][]*registry.Record {
 			grown = append(grown, r)
 		}
 	}
-	ownerOf := func(r *registry.Record) uint64 { return catchup.FindOwner(v, r).Index }
+	ownerOf := func(r *registry.Record) uint64 { return standing.FindOwner(v, r).Index }
 	bySweep := lists.Group(grown, ownerOf)
 	slices.SortFunc(bySweep, func(a, b []*registry.Record) int { return cmp.Compare(ownerOf(b[0]), ownerOf(a[0])) })
 	return bySweep
@@ -137,9 +137,9 @@ func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registr
 	bySweep := listGrownCells(v)
 	grown := slices.Concat(bySweep...)
 	for _, owned := range bySweep {
-		old := catchup.FindOwner(v, owned[0])
+		old := standing.FindOwner(v, owned[0])
 		records := lists.Keep(grown, func(r *registry.Record) bool {
-			return r.Key.Origin == old.Origin && (catchup.FindOwner(v, r) == old || catchup.IsAskedBy(v, old, r))
+			return r.Key.Origin == old.Origin && (standing.FindOwner(v, r) == old || standing.IsAskedBy(v, old, r))
 		})
 		for _, g := range all {
 			due := lists.Keep(records, func(r *registry.Record) bool { return g.isDue(v, r) })
@@ -161,7 +161,7 @@ func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registr
 func findSweepOfSharedCells(v registry.View, all []growth) *registry.AddSweep {
 	for _, g := range all {
 		for _, r := range g.listCellsInWork(v) {
-			if old := catchup.FindLeftOut(v, r); old != nil {
+			if old := standing.FindLeftOut(v, r); old != nil {
 				return g.describeSweep(v, old, []*registry.Record{r})
 			}
 		}
@@ -186,7 +186,7 @@ func (g growth) listCellsInWork(v registry.View) (records []*registry.Record) {
 
 func (g growth) describeSweep(v registry.View, old *registry.Sweep, due []*registry.Record) *registry.AddSweep {
 	cells := lists.Map(due, func(r *registry.Record) proto.Cell { return r.Cell })
-	add := SweepOf(v, catchup.Order{Of: old, Cells: cells, Remeasure: true})
+	add := SweepOf(v, standing.Order{Of: old, Cells: cells, Remeasure: true})
 	trigger := proto.RolloutTrigger{Kind: proto.TriggerGrowth, Of: g.order.ID, Stack: &g.stack, Growth: g.Index}
 	if old.IsForReport() {
 		trigger.Kind = registry.TriggerReport

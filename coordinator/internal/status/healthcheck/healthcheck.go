@@ -9,7 +9,7 @@ import (
 	"context"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
@@ -29,7 +29,7 @@ type Coordinator struct {
 	// KnownAgents lists every GPU of the inventory with its verdict, online or not.
 	KnownAgents func(context.Context) []proto.AgentInfo
 	// CatchUp says which sweeps are out of date or miss a GPU.
-	CatchUp func(context.Context, registry.View) *catchup.Plan
+	CatchUp func(context.Context, registry.View) *standing.Plan
 	Work    Work
 }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -20,7 +20,7 @@ func (s stack) pool() string { return string(proto.PoolOf(s.origin, s.gpu, s.dri
 
 // reportUnmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver
 // and some sweep needs it. driver=all then answers for it from that other driver's results.
-func reportUnmeasuredDrivers(view registry.View, behind *catchup.Plan) (found []health.Finding) {
+func reportUnmeasuredDrivers(view registry.View, behind *standing.Plan) (found []health.Finding) {
 	if len(behind.Behind) == 0 {
 		return nil
 	}
@@ -49,7 +49,7 @@ func reportUnmeasuredDrivers(view registry.View, behind *catchup.Plan) (found []
 
 // listFailedCells leaves out the cells that are too large for their card, because that is a result, and those
 // whose matrices are all dismissed.
-func listFailedCells(view registry.View, behind *catchup.Plan) (failed []health.FailedCell) {
+func listFailedCells(view registry.View, behind *standing.Plan) (failed []health.FailedCell) {
 	for _, r := range view.Records.All() {
 		isFailure := r.State() == proto.CellFailed && !r.IsCheck() && r.FilledCard() == nil
 		if !isFailure || len(r.Runs) == 0 || len(r.Sweeps) == 0 {

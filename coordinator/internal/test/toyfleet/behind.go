@@ -8,7 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/status/health"
 	"github.com/oomfleet/oomfleet/proto"
@@ -16,12 +16,12 @@ import (
 
 // catchUpTracker follows which matrices are behind, as the API of one leader does.
 type catchUpTracker struct {
-	catchup.Tracker
+	standing.Tracker
 	index recommend.Index
 }
 
-func (r *Rig) PlanBehind() *catchup.Plan {
-	return r.catchUp.Plan(catchup.Fleet{View: r.Replica.View(), Agents: r.known(), Index: &r.catchUp.index})
+func (r *Rig) PlanBehind() *standing.Plan {
+	return r.catchUp.Plan(standing.Fleet{View: r.Replica.View(), Agents: r.known(), Index: &r.catchUp.index})
 }
 
 // ListBehind returns the matrices of the finding, which are out of date or miss a GPU.

@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/coordinator/internal/status/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/status/standing"
 	"github.com/oomfleet/oomfleet/coordinator/internal/status/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
@@ -39,9 +39,9 @@ func (r *Rig) await(id proto.MatrixID) {
 // standingWithFits returns the standing of a sweep's matrix as the API does, which knows of the fits that are due.
 func (r *Rig) standingWithFits(id proto.MatrixID) health.Standing {
 	view := r.Replica.View()
-	fleet := catchup.Fleet{View: view, Agents: r.known(), Index: &recommend.Index{}, Missing: new(plan.Groups).Missing}
-	standing, _ := new(catchup.Tracker).Plan(fleet).Standing(view.Sweeps[id])
-	return standing
+	fleet := standing.Fleet{View: view, Agents: r.known(), Index: &recommend.Index{}, Missing: new(plan.Groups).Missing}
+	found, _ := new(standing.Tracker).Plan(fleet).Standing(view.Sweeps[id])
+	return found
 }
 
 func TestSubmittingAndCancellingKeepTheTrust(t *testing.T) {

@@ -1,13 +1,13 @@
-// Package catchup finds the sweeps whose answers are out of date or miss a GPU of their target, and the cells that
-// would bring them back. `cluster status`, a rollout's report and `matrix submit --remeasure` all use its Plan, so they
-// cannot disagree. It also has each matrix's standing, with which the screens and pages about it start. It does no I/O,
-// and stores nothing.
+// Package standing decides each matrix's standing, with which the screens and pages about it start. For that it finds
+// the sweeps whose answers are out of date or miss a GPU of their target, and the cells that would bring them back.
+// `cluster status`, a rollout's report and `matrix submit --remeasure` all use its Plan, so they cannot disagree. It
+// does no I/O, and stores nothing.
 //
 // Whether a sweep is behind is decided by the warnings of its quotas and formulas for all drivers, as it is for
 // `trusted` (doubts.go). Its cells only say why, and what is left to run (cells.go, outdated.go).
 //
 // Start reading at Tracker.Plan, then judge.judgeJob.
-package catchup
+package standing
 
 import (
 	"cmp"
