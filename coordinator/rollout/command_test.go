@@ -11,7 +11,8 @@ import (
 // TestDueCommand: a standing order sweeps the text that a stack's agents have, once
 // they agree.
 func TestDueCommand(t *testing.T) {
-	order := &registry.Sweep{ID: "o", Name: "nightly", Origin: proto.OriginMeasured, Source: strings.Replace(standing, `name: "mine:run"`, "command: fold", 1)}
+	source := strings.Replace(standingOrder, `name: "mine:run"`, "command: fold", 1)
+	order := &registry.Sweep{ID: "o", Name: "nightly", Origin: proto.OriginMeasured, Source: source}
 	x := &expansions{}
 	for _, texts := range [][2]string{{"old", "old"}, {"old", "new"}, {"new", "new"}} {
 		var agents []proto.AgentInfo

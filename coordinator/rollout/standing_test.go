@@ -21,7 +21,7 @@ func TestDue(t *testing.T) {
 		return a
 	}
 	m := registry.New()
-	order := &registry.Sweep{ID: "o", Name: "nightly", Origin: proto.OriginMeasured, Source: standing}
+	order := &registry.Sweep{ID: "o", Name: "nightly", Origin: proto.OriginMeasured, Source: standingOrder}
 	x := &expansions{} // one for all: what it remembers changes nothing
 	ids := func(agents ...proto.AgentInfo) map[string][]proto.CellID {
 		out := map[string][]proto.CellID{}
@@ -82,8 +82,8 @@ func TestDue(t *testing.T) {
 	}
 }
 
-// standing is a matrix with a standing order.
-const standing = `apiVersion: oomfleet/v1
+// standingOrder is a matrix with a standing order.
+const standingOrder = `apiVersion: oomfleet/v1
 name: nightly
 workload: {name: "mine:run"}
 target: {gpu: "NVIDIA H200"}
