@@ -18,7 +18,7 @@ func (list agentsFunc) Agents(context.Context) ([]proto.AgentInfo, error) { retu
 func TestAPolicyThatEndsWhileAgentsAreListedStartsNothing(t *testing.T) {
 	w := newTown(t)
 	w.settleIn(driver, 0)
-	policy := w.order(policyOf("[64, 66]", "{on: new-stack}"))
+	policy := w.order(matrixWithPolicy("[64, 66]", "{on: new-stack}"))
 	w.settled(policy)
 	cancelThenList := func() []proto.AgentInfo {
 		if _, err := w.c.Cancel(w.ctx, policy); err != nil {

@@ -21,8 +21,8 @@ import (
 // The drivers of these tests.
 const newDriver, thirdDriver = "590.10", "591.1"
 
-// policyOf is a matrix with a standing order.
-func policyOf(lengths, rollout string) string {
+// matrixWithPolicy returns a matrix with a standing order.
+func matrixWithPolicy(lengths, rollout string) string {
 	return fmt.Sprintf(`apiVersion: oomfleet/v1
 name: nightly
 workload: {name: "mine:run"}
@@ -173,7 +173,7 @@ func TestNewStackIsSweptAndJudged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTown(t)
 			w.settleIn(driver, 0)
-			first := w.order(policyOf("[64, 66, 68, 72]", "{on: new-stack}"))
+			first := w.order(matrixWithPolicy("[64, 66, 68, 72]", "{on: new-stack}"))
 			w.settled(first)
 			w.settleIn(newDriver, c.extra)
 			id := w.started(newDriver)
@@ -187,7 +187,11 @@ func TestNewStackIsSweptAndJudged(t *testing.T) {
 				t.Errorf("%+v", s.Rollout)
 			}
 			// By hand it is the same sweep.
-			byHand, err := w.c.Submit(w.ctx, SubmitRequest{Source: policyOf("[64, 66, 68, 72]", "{on: new-stack}"), Set: []string{"axes.driver=" + newDriver}, Origin: proto.OriginMeasured})
+			byHand, err := w.c.Submit(w.ctx, SubmitRequest{
+				Source: matrixWithPolicy("[64, 66, 68, 72]", "{on: new-stack}"),
+				Set:    []string{"axes.driver=" + newDriver},
+				Origin: proto.OriginMeasured,
+			})
 			if err != nil || byHand.Matrix.ID != id || byHand.New != 0 || byHand.Settled != 4 {
 				t.Errorf("by hand: %+v, %v", byHand, err)
 			}
@@ -205,7 +209,7 @@ func TestNewStackIsSweptAndJudged(t *testing.T) {
 func TestNewTorchIsSweptAndJudged(t *testing.T) {
 	w := newTown(t)
 	leave := w.settleIn(driver, 0)
-	first := w.order(policyOf("[64, 66, 68, 72]", "{on: new-stack}"))
+	first := w.order(matrixWithPolicy("[64, 66, 68, 72]", "{on: new-stack}"))
 	before := w.settled(first)
 	leave()
 	w.settleWith(proto.Stack{GPU: gpu, Driver: driver, CUDA: "13.1", Torch: "2.12.0"}, 40*proto.MiB)
@@ -230,7 +234,7 @@ func TestNewTorchIsSweptAndJudged(t *testing.T) {
 
 func TestAMatrixRunsAgainWhenSubmittedAfterATorchUpgrade(t *testing.T) {
 	w := newTown(t)
-	source := strings.TrimSuffix(policyOf("64", ""), "rollout: \n")
+	source := strings.TrimSuffix(matrixWithPolicy("64", ""), "rollout: \n")
 	leave := w.settleIn(driver, 0)
 	first := w.order(source)
 	w.settled(first)
@@ -270,7 +274,7 @@ const slightlyMore = 6 * proto.MiB
 func TestUndecidedCellsAreRepeated(t *testing.T) {
 	w := newTown(t)
 	w.settleIn(driver, 0)
-	w.settled(w.order(policyOf("64", "{on: new-stack, repeat: 4}")))
+	w.settled(w.order(matrixWithPolicy("64", "{on: new-stack, repeat: 4}")))
 	w.settleIn(newDriver, slightlyMore)
 	id := w.started(newDriver)
 	verdict := w.judged(id, proto.VerdictSame)
@@ -308,7 +312,7 @@ func TestRepeatsOutliveTheLeader(t *testing.T) {
 	}
 	w.background(w.c.Run)
 	w.settleIn(driver, 0)
-	w.settled(w.order(policyOf("64", "{on: new-stack, repeat: 4}")))
+	w.settled(w.order(matrixWithPolicy("64", "{on: new-stack, repeat: 4}")))
 	w.settleIn(newDriver, slightlyMore)
 	w.judged(w.started(newDriver), proto.VerdictSame)
 }
@@ -334,7 +338,7 @@ func TestStandingOrdersHoldUpNothing(t *testing.T) {
 	w.queue = q
 	w.c, _ = w.start()
 	w.settleIn(driver, 0)
-	w.settled(w.order(policyOf("64", "{on: new-stack}")))
+	w.settled(w.order(matrixWithPolicy("64", "{on: new-stack}")))
 	q.broken.Store(true)
 	w.settled(w.submit(w.c, "[66]"))
 	w.settleIn(newDriver, 0)
@@ -345,7 +349,7 @@ func TestStandingOrdersHoldUpNothing(t *testing.T) {
 func TestRepeatByHand(t *testing.T) {
 	w := newTown(t)
 	w.settleIn(driver, 0)
-	id := w.order(policyOf("64", "{on: new-stack}"))
+	id := w.order(matrixWithPolicy("64", "{on: new-stack}"))
 	report := w.settled(id)
 	reply, err := w.c.Repeat(w.ctx, RepeatRequest{Of: id, Cells: []proto.CellID{report.Cells[0].ID}, Repeats: 2})
 	if err != nil {
@@ -376,7 +380,7 @@ func TestNewLeaderStartsNothingTwice(t *testing.T) {
 	c, stop := f.start()
 	w := &town{fleet: f, c: c}
 	w.settleIn(driver, 0)
-	w.settled(w.order(policyOf("[64, 66]", "{on: new-stack}")))
+	w.settled(w.order(matrixWithPolicy("[64, 66]", "{on: new-stack}")))
 	w.settleIn(newDriver, 0)
 	w.settled(w.started(newDriver))
 	for range 3 {
@@ -395,7 +399,7 @@ func TestCancelEndsIt(t *testing.T) {
 	c, _ := f.start()
 	w := &town{fleet: f, c: c}
 	w.settleIn(driver, 0)
-	order := policyOf("[64, 66]", "{on: new-stack}")
+	order := matrixWithPolicy("[64, 66]", "{on: new-stack}")
 	first := w.order(order)
 	w.settled(first)
 	// Announced only, so that its sweep waits.
@@ -429,7 +433,7 @@ func TestBoundOfADay(t *testing.T) {
 	c, _ := f.start()
 	w := &town{fleet: f, c: c}
 	w.settleIn(driver, 0)
-	w.settled(w.order(policyOf("64", "{on: new-stack, max_per_day: 1}")))
+	w.settled(w.order(matrixWithPolicy("64", "{on: new-stack, max_per_day: 1}")))
 	f.registry.From(time.Now()) // the bound goes by the time of the entries
 	w.settleIn(newDriver, 0)
 	w.started(newDriver)
