@@ -195,7 +195,8 @@ func (c *Coordinator) remeasureUnnamedTwins(ctx context.Context, of registry.Add
 	ownerOf := func(r *registry.Record) proto.MatrixID { return standing.FindOwner(view, r).ID }
 	for _, owned := range lists.Group(twins, ownerOf) {
 		cells := lists.Map(owned, func(r *registry.Record) proto.Cell { return r.Cell })
-		sweep := rollout.SweepOf(view, standing.Order{Of: view.Sweeps[ownerOf(owned[0])], Cells: cells, Remeasure: true})
+		order := standing.Order{Of: view.Sweeps[ownerOf(owned[0])], Cells: cells, Remeasure: true}
+		sweep := rollout.SweepOf(view, order)
 		sweep.KeepVariation = of.KeepVariation
 		sweep.By = of.By
 		reply, err := c.add(ctx, sweep, true)

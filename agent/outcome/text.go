@@ -26,6 +26,7 @@ type Folded struct {
 }
 
 var (
+	// ANSIEscape matches the codes with which a terminal is told to colour text or move its cursor.
 	ANSIEscape = lazyregexp.New(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
 	// escapes are the line breaks of a text that lies inside a JSON string.
 	escapes = strings.NewReplacer(`\r\n`, "\n", `\n`, "\n", `\r`, "\n", `\t`, "\t", `\"`, `"`)

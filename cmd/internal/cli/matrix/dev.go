@@ -14,14 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/matrix"
 )
 
-func (a *app) devCommand() *cobra.Command {
-	var cfg devfleet.Config
-	var submit, pythonPath, model string
-	var commands []string
-	var what submission
-	var noSandbox bool
-	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
-		Long: `Run NATS, a coordinator and agents as separate processes on this machine, with
+const devHelp = `Run NATS, a coordinator and agents as separate processes on this machine, with
 temporary data. The API listens on 127.0.0.1:7400, the other commands' default, unless
 that port is taken.
 
@@ -38,7 +31,16 @@ results are marked simulated and have no timings. What your jobs save is rubbish
 run in a sandbox without network, which leaves your files as they are.
 
 On a busy machine the start can take long. Dev waits while a process uses the processor,
-for half an hour or a little more, and says every 30 seconds what the process is doing.`,
+for half an hour or a little more, and says every 30 seconds what the process is doing.`
+
+func (a *app) devCommand() *cobra.Command {
+	var cfg devfleet.Config
+	var submit, pythonPath, model string
+	var commands []string
+	var what submission
+	var noSandbox bool
+	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
+		Long: devHelp,
 		Example: "  fleetctl dev --submit esmfold-small\n" +
 			"  fleetctl dev --agent gpu --submit esmfold-gpu --data-dir results --stay",
 		RunE: func(cmd *cobra.Command, _ []string) error {
