@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"context"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -33,73 +34,97 @@ run in a sandbox without network, which leaves your files as they are.
 On a busy machine the start can take long. Dev waits while a process uses the processor,
 for half an hour or a little more, and says every 30 seconds what the process is doing.`
 
+// devOptions are the flags of dev.
+type devOptions struct {
+	cfg                       devfleet.Config
+	what                      submission
+	submit, pythonPath, model string
+	commands                  []string
+	noSandbox                 bool
+}
+
 func (a *app) devCommand() *cobra.Command {
-	var cfg devfleet.Config
-	var submit, pythonPath, model string
-	var commands []string
-	var what submission
-	var noSandbox bool
+	var o devOptions
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
 		Long: devHelp,
 		Example: "  fleetctl dev --submit esmfold-small\n" +
 			"  fleetctl dev --agent gpu --submit esmfold-gpu --data-dir results --stay",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := node.ParseCommands(commands); err != nil {
-				return err
-			}
-			card, err := node.FindVirtualCard(model, "--agent virtual", cfg.Agent == devfleet.AgentVirtual)
-			if err != nil {
-				return err
-			}
-			if card.Name != "" {
-				cfg.AgentArgs = []string{"--gpu", card.Name}
-			}
-			if noSandbox && card.Name == "" {
-				return exitcode.Usagef("--no-sandbox is only for a virtual GPU: add --agent virtual, or leave it out")
-			}
-			if noSandbox {
-				cfg.AgentArgs = append(cfg.AgentArgs, "--no-sandbox")
-			}
-			if cfg.Agent != devfleet.AgentSim {
-				cfg.AgentArgs = append(cfg.AgentArgs, listJobFlags(commands, what.python, pythonPath)...)
-			}
-			cfg.API = cli.Home
-			if err := cfg.Validate(); err != nil {
-				return exitcode.WrongInput(err)
-			}
-			if submit != "" {
-				if err := a.readSubmission(submit, &what); err != nil {
-					return err
-				}
-			}
-			hasOwnJobs := len(commands) > 0 || pythonPath != ""
-			if card.Name != "" && !noSandbox && hasOwnJobs {
-				a.Warn(sandbox.DescribeLimits())
-			}
-			if cfg.Agent == devfleet.AgentGPU {
-				if err := node.InspectMachine(cmd.Context(), a.Err, what.python, pythonPath, cfg.Agents); err != nil {
-					return err
-				}
-			}
-			return a.runDev(cmd.Context(), cfg, what)
-		}}
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.checkAndRunDev(cmd.Context(), o) },
+	}
+
 	f := c.Flags()
-	f.StringVar(&submit, "submit", "", "matrix file or example to run; the fleet exits when the sweep finishes")
-	f.BoolVar(&what.stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
-	f.StringArrayVar(&what.set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
-	f.StringVar((*string)(&cfg.Agent), "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
-	f.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
-	f.BoolVar(&noSandbox, "no-sandbox", false, node.NoSandboxUsage)
-	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
-	f.IntVar(&cfg.Coordinators, "coordinators", 1, "number of coordinators: 1 or 3")
-	f.BoolVar(&cfg.Secure, "secure", false, "require API tokens, and use TLS everywhere")
-	f.StringVar(&cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
-	f.StringVar(&what.python, "python", "python3",
+	f.StringVar(&o.submit, "submit", "", "matrix file or example to run; the fleet exits when the sweep finishes")
+	f.BoolVar(&o.what.stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
+	f.StringArrayVar(&o.what.set, "set", nil,
+		"override a key of the matrix, like axes.seq_len=128,256; may be repeated")
+	f.StringVar((*string)(&o.cfg.Agent), "agent", "sim",
+		"sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
+	f.StringVar(&o.model, "gpu", "", node.VirtualGPUUsage)
+	f.BoolVar(&o.noSandbox, "no-sandbox", false, node.NoSandboxUsage)
+	f.IntVar(&o.cfg.Agents, "agents", 0,
+		"number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
+	f.IntVar(&o.cfg.Coordinators, "coordinators", 1, "number of coordinators: 1 or 3")
+	f.BoolVar(&o.cfg.Secure, "secure", false, "require API tokens, and use TLS everywhere")
+	f.StringVar(&o.cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
+	f.StringVar(&o.what.python, "python", "python3",
 		"interpreter with torch, and transformers for ESMFold; for --agent gpu or virtual")
 	cli.ExplainFlag(c, &a.explain, sweepDetails)
-	f.StringArrayVar(&commands, "command", nil, node.CommandUsage)
-	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu or virtual")
+	f.StringArrayVar(&o.commands, "command", nil, node.CommandUsage)
+	f.StringVar(&o.pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu or virtual")
 	return c
+}
+
+// checkAndRunDev checks the flags and the machine, and then runs the fleet.
+func (a *app) checkAndRunDev(ctx context.Context, o devOptions) error {
+	if _, err := node.ParseCommands(o.commands); err != nil {
+		return err
+	}
+
+	var err error
+	if o.cfg.AgentArgs, err = listVirtualFlags(o.cfg, o.model, o.noSandbox); err != nil {
+		return err
+	}
+	if o.cfg.Agent != devfleet.AgentSim {
+		o.cfg.AgentArgs = append(o.cfg.AgentArgs, listJobFlags(o.commands, o.what.python, o.pythonPath)...)
+	}
+
+	o.cfg.API = cli.Home
+	if err := o.cfg.Validate(); err != nil {
+		return exitcode.WrongInput(err)
+	}
+	if o.submit != "" {
+		if err := a.readSubmission(o.submit, &o.what); err != nil {
+			return err
+		}
+	}
+
+	hasOwnJobs := len(o.commands) > 0 || o.pythonPath != ""
+	usesSandbox := o.cfg.Agent == devfleet.AgentVirtual && !o.noSandbox && hasOwnJobs
+	if usesSandbox {
+		a.Warn(sandbox.DescribeLimits())
+	}
+	if o.cfg.Agent == devfleet.AgentGPU {
+		if err := node.InspectMachine(ctx, a.Err, o.what.python, o.pythonPath, o.cfg.Agents); err != nil {
+			return err
+		}
+	}
+	return a.runDev(ctx, o.cfg, o.what)
+}
+
+// listVirtualFlags returns the flags that give an agent its virtual GPU, or none for another kind of agent.
+func listVirtualFlags(cfg devfleet.Config, model string, noSandbox bool) ([]string, error) {
+	card, err := node.FindVirtualCard(model, "--agent virtual", cfg.Agent == devfleet.AgentVirtual)
+	switch {
+	case err != nil:
+		return nil, err
+	case card.Name == "" && noSandbox:
+		return nil, exitcode.Usagef("--no-sandbox is only for a virtual GPU: add --agent virtual, or leave it out")
+	case card.Name == "":
+		return nil, nil
+	case noSandbox:
+		return []string{"--gpu", card.Name, "--no-sandbox"}, nil
+	}
+	return []string{"--gpu", card.Name}, nil
 }
 
 // listJobFlags returns the flags that give an agent the user's jobs.
