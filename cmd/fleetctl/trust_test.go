@@ -78,9 +78,6 @@ func TestWhoGetsAnAmount(t *testing.T) {
 	}
 	for _, s := range listSituations(t) {
 		for name, ask := range ways {
-			if s.isOlder && strings.HasPrefix(name, "/") {
-				continue // curl gets what that release gives
-			}
 			t.Run(s.name+"/"+name, func(t *testing.T) {
 				t.Setenv("OOMFLEET_SERVER", s.server)
 				for _, o := range []option{byDefault, allowUntrusted, production} {

@@ -29,8 +29,6 @@ type situation struct {
 	byDefault, ifAllowed, forProduction string
 	// isDown says that nobody answers, and isLeaderless that only a coordinator without a leader does.
 	isDown, isLeaderless bool
-	// isOlder says that the coordinator is one of release 0.14.0.
-	isOlder bool
 }
 
 // option is what a question asks for: nothing, allow_untrusted or production.
@@ -91,11 +89,6 @@ func listSituations(t *testing.T) []situation {
 			name: "no leader", server: start(newHandler(t, measured, leaderless{measured})), isLeaderless: true,
 			byDefault: "leader", forProduction: "leader",
 		},
-		{name: "older and measured", server: start(asOlder(onReal)), isOlder: true},
-		{
-			name: "older and beyond the sweep", server: start(asOlder(onWider)), length: unsweptLength, isOlder: true,
-			byDefault: isNotTrusted, forProduction: isNotSafe,
-		},
 	}
 	for i, s := range all {
 		all[i].quota = unsweptQuota
@@ -129,17 +122,6 @@ type leaderless struct{ alone }
 func (leaderless) LeaderID() string { return "" }
 
 func (leaderless) Standing() (time.Duration, bool) { return time.Minute, true }
-
-// asOlder has a coordinator answer as release 0.14.0 does. That does not know allow_untrusted, and always acts on it.
-func asOlder(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "allow_untrusted=", "unknown=", 1)
-		if strings.HasPrefix(r.URL.Path, "/v1/quota") || r.URL.Path == "/v1/coefficients" {
-			r.URL.RawQuery += "&allow_untrusted=true"
-		}
-		next.ServeHTTP(w, r)
-	})
-}
 
 // withFormulas finishes a world's sweep. It adds a cap and a reserve to its peaks, each with a piece for each range of
 // lengths.

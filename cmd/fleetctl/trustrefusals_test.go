@@ -27,7 +27,7 @@ func TestThatNothingFitsIsSaidOnlyIfItIsTrusted(t *testing.T) {
 	ways[command] = askCommand(command)
 	for _, s := range listSituations(t) {
 		for name, ask := range ways {
-			if s.isDown || s.isOlder {
+			if s.isDown {
 				continue
 			}
 			t.Run(s.name+"/"+name, func(t *testing.T) {
