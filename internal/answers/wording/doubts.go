@@ -107,6 +107,18 @@ func BeingTested() warning.Warning {
 	return w
 }
 
+// BeingSwept takes the place of a warning about a size that an unfinished sweep is going to test. Its code stays.
+func BeingSwept(w warning.Warning, sweep string) warning.Warning {
+	waiting := newf(w.Code, "no run has tested this size yet, so a job may need more: %s", WaitForSweep(sweep))
+	waiting.Explains = w.Reason
+	return waiting
+}
+
+// WaitForSweep is the advice for such a size.
+func WaitForSweep(sweep string) string {
+	return fmt.Sprintf("wait for the sweep %s, which covers it", sweep)
+}
+
 // OnlyRecorded takes the place of Untested for a size whose cell has not had its test runs.
 func OnlyRecorded() warning.Warning {
 	w := warning.New(warning.Untested, "this size has been recorded but not tested, so a job may need more: "+

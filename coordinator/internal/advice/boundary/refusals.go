@@ -15,8 +15,9 @@ import (
 // refuse returns the error for a size that no source has a boundary for. remarks say why some could not be used.
 func (q *Query) refuse(remarks warning.List) error {
 	var reason error
+	var estimate fit.Quota
 	if c, hasCurve := q.FindPeakFormula(); hasCurve {
-		_, _, reason = q.evaluate(c)
+		_, estimate, reason = q.evaluate(c)
 	} else if q.Origin == proto.OriginImported {
 		reason = q.refuseImport()
 	}
@@ -31,8 +32,11 @@ func (q *Query) refuse(remarks warning.List) error {
 	case answer.IsRefusal(reason, answer.OutsideDomain, answer.NotCovered):
 		return reason
 	case reason != nil:
-		refusal := answer.Refusef(answer.OutsideDomain, "%v, and cannot be predicted%s; add it to the matrix",
-			reason, q.describeKnown(remarks))
+		refusal := answer.Refusef(answer.OutsideDomain, "%v, and cannot be predicted%s; %s",
+			reason, q.describeKnown(remarks), q.adviseBeyondFit(estimate))
+		if estimate.Bytes >= MostBytes { // the estimate would be refused too
+			return refusal
+		}
 		way := answer.WayOut{Advice: "for an estimate, add", Parameter: "extrapolate", Value: "true", IsEstimate: true}
 		return answer.WithWaysOut(refusal, way)
 	}
@@ -42,6 +46,17 @@ func (q *Query) refuse(remarks warning.List) error {
 	}
 	return q.RefuseUnswept("this length and batch have not been measured, and there are too few other runs for an " +
 		"estimate" + known)
+}
+
+// adviseBeyondFit says what to do about a size that lies outside the fitted curve, which gives an estimate for it.
+func (q *Query) adviseBeyondFit(estimate fit.Quota) string {
+	if sweep := q.FindTestingSweep(q.Size); sweep != "" {
+		return wording.WaitForSweep(sweep)
+	}
+	if q.Card.Usable > 0 && proto.Bytes(estimate.Expected) > q.Card.Usable { // its cell would only fail
+		return "it is very likely too large for the card, so choose a shorter input, a smaller batch or other settings"
+	}
+	return "add it to the matrix"
 }
 
 // refuseImport returns an error if runs were imported, but without the peak that the job's kind of quota needs.

@@ -22,6 +22,8 @@ type entry struct {
 	stacks map[Stack]int
 	sweeps map[proto.MatrixID]int
 	inWork int
+	// openSweeps counts those again, by their sweeps.
+	openSweeps map[proto.MatrixID]int
 	// untouched counts the cells that have no fact; see isUntouched.
 	untouched int
 	// steps has every step that a result has had.
@@ -48,6 +50,8 @@ func newEntry(origin proto.Origin, g proto.Group) *entry {
 		stacks: map[Stack]int{},
 		sweeps: map[proto.MatrixID]int{},
 		steps:  map[proto.Bytes]bool{},
+
+		openSweeps: map[proto.MatrixID]int{},
 	}
 }
 
@@ -65,6 +69,7 @@ func (e *entry) snapshot() *Table {
 		version:  e.changes.version(),
 		reach:    &lazyReach{},
 	}
+	t.openSweeps = slices.Sorted(maps.Keys(e.openSweeps))
 	t.unlisted.seal()
 	t.tried.seal()
 	t.byEnv = sealAll(e.byEnv)

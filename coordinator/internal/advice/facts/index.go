@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -24,6 +25,7 @@ type Index struct {
 	Visits *atomic.Int64
 
 	searches cache.Cache[searchKey, *keptSearch]
+	spans    cache.Cache[spanKey, formulaset.Sizes]
 
 	mu sync.Mutex // guards the rest, and the contents of the entries
 	seen
@@ -195,6 +197,8 @@ func (x *Index) followLocked(view registry.View) {
 		x.changeLocked(known.find(r.Key.Origin, r.Group()), func(e *entry) {
 			e.countUntouched(before, -1)
 			e.countUntouched(after, 1)
+			e.countOpen(before, -1)
+			e.countOpen(after, 1)
 			e.replace(r.Key.Cell, x.readLocked(view, after))
 		})
 	}

@@ -24,6 +24,8 @@ type Table struct {
 	contents
 
 	sweeps []proto.MatrixID
+	// openSweeps are those that wait for one of its cells, sorted.
+	openSweeps []proto.MatrixID
 	// reach is worked out when it is first needed.
 	reach *lazyReach
 	// hasSeveralTorches says that its results come from more than one version.

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,6 +28,7 @@ func (f *Fleet) NameUnswept(situation Situation, sizes proto.Domain, warnings wa
 		{SeqLen: sizes.SeqLen[0], Batch: sizes.Batch[0]},
 		{SeqLen: sizes.SeqLen[1], Batch: sizes.Batch[1]},
 	}
+	corners = lists.Keep(corners, func(size facts.Size) bool { return situation.FindTestingSweep(size) == "" })
 	for _, other := range f.listOtherStacks(situation) {
 		isOnlyThere := func(size facts.Size) bool { return isSweptOnlyBy(other, situation.Knowledge, size) }
 		if !slices.ContainsFunc(corners, isOnlyThere) {

@@ -54,11 +54,18 @@ func correctAdvice(q *boundary.Query, doubts warning.List) warning.List {
 		return doubts.Without(warning.Untested, warning.BeyondSweep).With(failure)
 	}
 	hasUnsweptSettings := q.Measured.Summary().Count == 0 && !q.IsInWork && q.Origin != proto.OriginImported
+	sweep := q.FindTestingSweep(q.Size)
+	isBeingTested := q.IsBeingTested() && q.Summary.Domain.Contains(q.SeqLen, q.Batch)
+
 	return lists.Map(doubts, func(doubt warning.Warning) warning.Warning {
+		isUntested := doubt.Message == wording.Untested().Message
+		if sweep != "" && (isUntested || doubt.Code == warning.BeyondSweep) {
+			return wording.BeingSwept(doubt, sweep)
+		}
 		if hasUnsweptSettings && doubt.Reason == wording.Untested().Reason {
 			return wording.UnsweptSettings()
 		}
-		if doubt.Message == wording.Untested().Message && q.IsBeingTested() {
+		if isUntested && isBeingTested {
 			return wording.BeingTested()
 		}
 		return doubt

@@ -125,7 +125,7 @@ func (f *Found) explainEmpty(q Request) {
 	if len(items) > 0 {
 		reason, message = f.filter.explainNoItem(items)
 		if reason == answer.OutsideDomain {
-			message = cmp.Or(f.describeFailure(q), message)
+			message = cmp.Or(f.describeFailure(q), f.describeWait(q), message)
 		}
 	} else {
 		reason, message = f.filter.explainNoGroup(listOffered(f.fleet.View, q))
@@ -149,6 +149,25 @@ func (f *Found) describeFailure(q Request) string {
 		for _, group := range job.Groups {
 			if failure := group.DescribeFailure(q.SeqLen, max(1, q.Batch)); failure.Message != "" {
 				return "this size is outside every formula's domain, because " + failure.Message
+			}
+		}
+	}
+	return ""
+}
+
+// describeWait says that the request's size is about to get a formula, or returns "".
+func (f *Found) describeWait(q Request) string {
+	if q.SeqLen == 0 {
+		return ""
+	}
+
+	isFitting := slices.ContainsFunc(f.Missing, func(m proto.MissingFormula) bool {
+		return m.Reason == proto.MissingFitting
+	})
+	for _, job := range f.jobs {
+		for _, group := range job.Groups {
+			if advice := group.AdviseWaiting(q.SeqLen, max(1, q.Batch), isFitting); advice != "" {
+				return "no formula has this size yet: " + advice
 			}
 		}
 	}

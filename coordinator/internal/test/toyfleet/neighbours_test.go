@@ -167,3 +167,55 @@ func TestAMatrixWhoseCellsFillTheCardIsNotTrusted(t *testing.T) {
 		t.Errorf("the first matrix has the standing %+v", s)
 	}
 }
+
+func TestASizeThatASweepCoversSaysToWaitForIt(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "red", Axes: "seq_len: [32, 48]"})
+	blue := r.SubmitToy(Matrix{Name: "blue", Axes: `seq_len: "52..96 step 4"`})
+	wait := wording.WaitForSweep("blue")
+
+	for step := range 4 {
+		for _, advice := range r.listAdviceAt(90) {
+			if !strings.Contains(advice, wait) {
+				t.Errorf("after %d steps, the advice is %s", step, advice)
+			}
+		}
+		if advice := fmt.Sprint(r.listAdviceAt(120)); strings.Contains(advice, "wait") {
+			t.Errorf("beyond that sweep, the advice is %s", advice)
+		}
+		r.Step()
+	}
+
+	_, err := r.Leader.Cancel(t.Context(), blue)
+	r.Must(err)
+	if advice := fmt.Sprint(r.listAdviceAt(90)); strings.Contains(advice, wait) {
+		t.Errorf("once the sweep is cancelled, the advice is %s", advice)
+	}
+}
+
+func TestASweptSizeWithoutAFormulaSaysToWaitForTheFit(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "red", Axes: "seq_len: [32, 48]"})
+	blue := r.SubmitToy(Matrix{Name: "blue", Axes: "seq_len: [72, 96]"})
+
+	for r.isAwaited(blue) {
+		if advice := fmt.Sprint(r.listAdviceAt(90)); strings.Contains(advice, "submit a matrix") {
+			t.Fatalf("the advice is %s", advice)
+		}
+		r.Step()
+	}
+}
+
+func TestASizeThatCannotFitIsNotToBeSwept(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "red", Axes: "seq_len: [32, 48, 64, 80]"})
+
+	for _, length := range []int{20_000, 4_000_000} {
+		if advice := r.listAdviceAt(length)[0]; !strings.Contains(advice, "choose a shorter input") {
+			t.Errorf("at length %d, the advice is %s", length, advice)
+		}
+	}
+}
