@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
@@ -44,10 +45,14 @@ type reportTerm struct {
 	saved    time.Time
 	// followed is the raft index at which the reported sizes were last looked at.
 	followed uint64
+	// uses counts the reports of the sizes whose quotas a run would lower.
+	uses suspicion.Uses
+	// rollouts knows after which of them the sizes that were asked for have been measured again.
+	rollouts jobstatus.FollowedRollouts
 }
 
 func (c *Coordinator) newReportTerm() *reportTerm {
-	return &reportTerm{Coordinator: c, unsaved: suspicion.Unsaved{}}
+	return &reportTerm{Coordinator: c, unsaved: suspicion.Unsaved{}, uses: suspicion.Uses{}}
 }
 
 // run works beside the leader's loop, so that no replay for a report holds up a sweep.
@@ -82,7 +87,13 @@ func (t *reportTerm) round(ctx context.Context) error {
 	if err := t.store(ctx); err != nil {
 		return err
 	}
-	return t.followSizes(ctx)
+	if err := t.followSizes(ctx); err != nil {
+		return err
+	}
+	if err := t.measureUsedSize(ctx); err != nil {
+		return err
+	}
+	return t.followRollouts(ctx)
 }
 
 func (t *reportTerm) store(ctx context.Context) error {
@@ -96,11 +107,16 @@ func (t *reportTerm) judge(ctx context.Context) {
 		reports, _ := t.jobReports.Take() // only this goroutine takes any
 		view := t.registry.View()
 		ask := func(q answer.Question) (answer.Recommendation, error) { return t.answer(ctx, view, q) }
-		if s, isSuspect := suspicion.Judge(view, reports, ask); isSuspect {
+		switch s, isSuspect := suspicion.Judge(view, reports, ask); {
+		case !isSuspect:
+		case s.Kind == suspicion.LooseQuota:
+			t.uses.Add(s)
+		default:
 			t.unsaved.Add(s)
 		}
 	}
 	t.unsaved.Trim()
+	t.uses.Trim(t.now())
 	if dropped := t.jobReports.TakeDropped(); dropped > 0 {
 		t.log.Warn("jobs of too many sizes ran out of memory at once, so some reports were only counted",
 			"reports", dropped)

@@ -28,13 +28,19 @@ func (c *Coordinator) forInstalledJob(
 	ctx context.Context, origin proto.Origin, e *matrix.Expansion, agents []proto.AgentInfo,
 ) ([][]proto.Cell, error) {
 	agents, err := c.addUnknownCopies(ctx, origin, e, agents)
-	view := c.registry.View()
-	versions := jobchange.ForInstalledVersions(view, origin, e.Cells, agents)
+	return forKnownVersions(c.registry.View(), origin, e.Cells, agents), err
+}
+
+// forKnownVersions is forInstalledJob without a look at the job's files.
+func forKnownVersions(
+	view registry.View, origin proto.Origin, all []proto.Cell, agents []proto.AgentInfo,
+) [][]proto.Cell {
+	versions := jobchange.ForInstalledVersions(view, origin, all, agents)
 	for i, cells := range versions {
 		cells = rollout.TieNewVersion(view, origin, cells, agents)
 		versions[i] = rollout.ForInstalledTorch(view, origin, cells, agents)
 	}
-	return versions, err
+	return versions
 }
 
 // addUnknownCopies makes a new version of each copy of a matrix's job that has not been measured, and says so in a

@@ -137,15 +137,17 @@ func (t *reportTerm) planSweep(
 func (t *reportTerm) answerAt(
 	ctx context.Context, view registry.View, origin proto.Origin, like proto.Cell, size registry.AnswerChange,
 ) (registry.Answer, error) {
-	subject := answer.Subject{Workload: like.Workload.Name, Params: like.Workload.WithoutVersion().Params,
-		GPU: like.GPU, Driver: like.Driver, ChunkSize: like.ChunkSize, Env: like.Env}
-	q := answer.Question{Subject: subject, SeqLen: size.SeqLen, Batch: size.Batch,
-		Kind: proto.QuotaAllocator, Origin: origin}
-	a, err := t.answer(ctx, view, q)
+	a, err := t.answer(ctx, view, questionAbout(origin, like, size.SeqLen, size.Batch))
 	if _, isRefusal := errors.AsType[*answer.Refusal](err); isRefusal {
 		err = ctx.Err()
 	}
 	return registry.Answer{Boundary: a.Boundary, Cap: a.AllocatorCap, Reserve: a.Reserve, Card: a.CardTotal}, err
+}
+
+func questionAbout(origin proto.Origin, like proto.Cell, seqLen, batch int) answer.Question {
+	subject := answer.Subject{Workload: like.Workload.Name, Params: like.Workload.WithoutVersion().Params,
+		GPU: like.GPU, Driver: like.Driver, ChunkSize: like.ChunkSize, Env: like.Env}
+	return answer.Question{Subject: subject, SeqLen: seqLen, Batch: batch, Kind: proto.QuotaAllocator, Origin: origin}
 }
 
 func (c *Coordinator) startReportSweep(ctx context.Context, sweep registry.AddSweep) error {
@@ -155,6 +157,28 @@ func (c *Coordinator) startReportSweep(ctx context.Context, sweep registry.AddSw
 	cell := sweep.Cells[0]
 	c.log.Info("measuring a reported size", "workload", cell.Workload.Name, "cell", cell.String(), "sweep", sweep.ID)
 	return nil
+}
+
+// measureUsedSize starts the sweep of the most used size whose quota a run would lower, if a policy allows that now.
+func (t *reportTerm) measureUsedSize(ctx context.Context) error {
+	if len(t.uses) == 0 {
+		return nil
+	}
+
+	view := t.registry.View()
+	due, isDue := jobstatus.FindDueUse(t.describeFleet(view, t.dispatch.Online()), t.uses.List())
+	if !isDue {
+		return nil
+	}
+
+	// The reports may be hours old, and a later fit or sweep may have tightened the answer.
+	delete(t.uses, due.ID)
+	cell := due.Size.Cell
+	now, err := t.answer(ctx, view, questionAbout(due.Origin, cell, cell.SeqLen, cell.Batch))
+	if err != nil || !now.IsWorthARun() {
+		return ctx.Err()
+	}
+	return t.startReportSweep(ctx, t.planSweep(ctx, view, due, true))
 }
 
 // listWaitingSizes returns the reported sizes that could be measured now, whatever their policies say. Reports of both

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/internal/refusal"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -31,6 +32,8 @@ type SubmitRequest struct {
 	// Source is the matrix file, Set its overrides (matrix.Options.Set).
 	Source string
 	Set    []string
+	// Question, if set, takes the place of all else but By: its one size is measured.
+	Question *answer.Question
 	// Origin is measured or simulated: which agents are to run it.
 	Origin proto.Origin
 	// Again makes a sweep of its own even if the same matrix was submitted
@@ -60,6 +63,9 @@ type SubmitRequest struct {
 // happens. It fails with matrix.Problems when the file is wrong, with a
 // RefusedError, and as Registry.Propose does; only the leader can do it.
 func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
+	if r.Question != nil {
+		return c.submitQuestion(ctx, *r.Question, r.By)
+	}
 	if r.Origin != proto.OriginMeasured && r.Origin != proto.OriginSimulated {
 		return SubmitReply{}, &RefusedError{Why: fmt.Sprintf("a sweep's origin must be measured or simulated, not %q", r.Origin)}
 	}

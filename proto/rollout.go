@@ -1,6 +1,9 @@
 package proto
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Rollout is what a sweep has to do with a new stack: what its matrix file asks
 // for, what made the coordinator submit it, and what came of comparing it.
@@ -22,6 +25,11 @@ type Rollout struct {
 	Verdict *SweepVerdict `json:"verdict,omitempty"`
 	// Acknowledged is nil until an operator has closed the rollout.
 	Acknowledged *Acknowledgement `json:"acknowledged,omitempty" doc:"Absent until an operator has acknowledged the rollout."`
+}
+
+// HasTrigger reports whether a sweep was started for one of some reasons. The rollout may be nil.
+func (r *Rollout) HasTrigger(kinds ...TriggerKind) bool {
+	return r != nil && r.Trigger != nil && slices.Contains(kinds, r.Trigger.Kind)
 }
 
 // JobChange says how a sweep's job differs from the version that was swept before.

@@ -30,10 +30,16 @@ func PassQuotas[T trust.Document](policy trust.Policy, document T, err error) (n
 	if err != nil {
 		return none, PassError(policy, err)
 	}
-	if refusal := trust.CheckQuotas(policy, document); refusal != nil {
-		return none, ProblemOfDistrust(refusal)
+	refusal := trust.CheckQuotas(policy, document)
+	if refusal == nil {
+		return document, nil
 	}
-	return document, nil
+
+	p := ProblemOfDistrust(refusal)
+	if measuring := answer.FindMeasuring(document); measuring != nil && refusal.HasOnlyDoubts() {
+		p.AddWayOut(answer.WayToMeasure(measuring.Command))
+	}
+	return none, p
 }
 
 // PassError returns what somebody with a policy is told of the error that their question has ended in.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/oomfleet/oomfleet/coordinator/apitypes"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/answers/trust"
 )
@@ -12,6 +13,12 @@ import (
 // Quota asks for a quota; see apiserver.PointQuery for the parameters.
 func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation, error) {
 	return askForQuotas[Recommendation](ctx, c, "/v1/quota", question)
+}
+
+// Measure has the fleet measure what Quota would ask about. The reply lists the sweeps to wait for, and none if the
+// size has been tested already. Asking again is harmless.
+func (c *Client) Measure(ctx context.Context, question url.Values) (apitypes.SubmitReply, error) {
+	return askOnce[apitypes.SubmitReply](ctx, c, "", "/v1/quota?"+question.Encode(), nil)
 }
 
 // StreamQuota asks for the quota of many inputs in one process, with lengths like

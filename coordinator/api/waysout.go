@@ -33,6 +33,19 @@ func (p *Problem) DropWayOut(parameter string) {
 	p.Message = p.Describe(WayOut.WithParameter)
 }
 
+// TakeCommand takes the advice to run a command out of the message. It returns that command, or "" if there is none.
+func (p *Problem) TakeCommand() string {
+	at := slices.IndexFunc(p.WaysOut, func(way WayOut) bool { return way.Command != "" })
+	if at < 0 {
+		return ""
+	}
+
+	command := p.WaysOut[at].Command
+	p.WaysOut = slices.Delete(p.WaysOut, at, at+1)
+	p.Message = p.Describe(WayOut.WithParameter)
+	return command
+}
+
 // Describe returns the message with its ways out in other words.
 func (p *Problem) Describe(describe func(WayOut) string) string {
 	return answer.DescribeRefusal(cmp.Or(p.Why, p.Message), p.WaysOut, describe)

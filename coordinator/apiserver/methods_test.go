@@ -115,6 +115,9 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		"MaxBatch": func(ctx context.Context) error {
 			return only(client.MaxBatch(ctx, q("quota_bytes=8589934592&seq_len=64")))
 		},
+		"Measure": func(ctx context.Context) error {
+			return refusedWith(api.CodeBadRequest, only(client.Measure(ctx, q("seq_len=64&origin=imported"))))
+		},
 		"StreamQuota": func(ctx context.Context) error { // this fleet has no program of batch 3
 			_, err := client.StreamQuota(ctx, "32..64", q("batch=3"))
 			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == "not_covered" {

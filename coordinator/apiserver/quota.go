@@ -2,10 +2,12 @@ package apiserver
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
@@ -88,8 +90,27 @@ func (s *server) registerQuota(h huma.API) {
 			}
 			return questionRoute(d, (*PointQuery).question, ask)(ctx, in)
 		})
+	s.registerMeasuring(h)
 	d.registerCoefficients(h)
 	d.registerSearches(h)
 	d.registerStream(h)
 	s.registerRollout(h, d)
+}
+
+// registerMeasuring adds the route that takes the same question, and has it measured.
+func (s *server) registerMeasuring(h huma.API) {
+	operation := huma.Operation{OperationID: "measure", Method: http.MethodPost, Path: "/v1/quota",
+		Summary: "Measure the size that a question is about"}
+	huma.Register(h, operation, func(ctx context.Context, in *PointQuery) (*body[coordinator.SubmitReply], error) {
+		q, err := in.question()
+		if err != nil {
+			return nil, err
+		}
+
+		reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Question: &q, By: tokenName(ctx)})
+		if refusal, isRefused := errors.AsType[*answer.Refusal](err); isRefused {
+			return nil, api.ProblemOfRefusal(refusal)
+		}
+		return respond(s, reply, err)
+	})
 }

@@ -48,6 +48,7 @@ func listNeeds() map[string]need {
 		"POST " + sweepPath + "/dismiss":     needsWrite,
 
 		// These only add real runs.
+		"POST /v1/quota":       needsWrite,
 		"POST /v1/checks":      needsWrite,
 		"POST /v1/traces/heal": needsWrite,
 

@@ -165,6 +165,7 @@ func TestWhoMayUseEachRouteThatWrites(t *testing.T) {
 		"POST /v1/sweeps/{id}/acknowledge": owner,
 		"POST /v1/sweeps/{id}/dismiss":     owner,
 		"POST /v1/coefficients":            owner,
+		"POST /v1/quota":                   writers,
 		"POST /v1/checks":                  writers,
 		"POST /v1/traces/heal":             writers,
 		"POST /v1/reports":                 writers + " job",

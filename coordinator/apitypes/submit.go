@@ -39,6 +39,8 @@ type SubmitReply struct {
 	Origin proto.Origin `json:"origin,omitempty" doc:"The origin of the outdated sweep that is measured again."`
 	Runs   int          `json:"runs,omitempty" doc:"About how many runs the sweep takes, check runs included."`
 	Last   bool         `json:"last,omitempty" doc:"No other sweep is out of date."`
+	// Sweeps is set where a question is measured. Matrix is then the first of them, if there is any.
+	Sweeps []proto.MatrixID `json:"sweeps,omitempty" doc:"The sweeps to wait for, where a question is measured."`
 	// Index is the raft index at which all this holds.
 	Index uint64 `json:"index"`
 }

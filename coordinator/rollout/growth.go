@@ -189,7 +189,7 @@ func (g growth) describeSweep(v registry.View, old *registry.Sweep, due []*regis
 	add := SweepOf(v, standing.Order{Of: old, Cells: cells, Remeasure: true})
 	trigger := proto.RolloutTrigger{Kind: proto.TriggerGrowth, Of: g.order.ID, Stack: &g.stack, Growth: g.Index}
 	if old.IsForReport() {
-		trigger.Kind = registry.TriggerReport
+		trigger.Kind = Trigger(old).Kind
 	}
 	add.Rollout = &proto.Rollout{Trigger: &trigger}
 	first := add.ID

@@ -112,6 +112,9 @@ func describeRefusal(refused *api.Problem) string {
 		if way.Finding != "" {
 			text += "; " + way.Finding
 		}
+		if way.Command != "" {
+			text += "; " + way.WithFlag()
+		}
 	}
 	return text
 }

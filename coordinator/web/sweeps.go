@@ -51,7 +51,7 @@ func (s sweepRow) Cause() string { return cmp.Or(s.Trigger, "submission") }
 // Submitter returns the name of the submitter's token, which is empty in a fleet without tokens.
 func (s sweepRow) Submitter() string {
 	hasTrigger := s.Rollout != nil && s.Rollout.Trigger != nil
-	if s.By == "" && hasTrigger && s.Rollout.Trigger.Kind != proto.TriggerRepeat {
+	if s.By == "" && hasTrigger && !s.Rollout.HasTrigger(proto.TriggerRepeat, registry.TriggerQuestion) {
 		return "the fleet"
 	}
 	return s.By

@@ -32,4 +32,9 @@ var features = []feature{
 		inCommand: func(c Command) bool { return c.Retract != nil && len(c.Retract.Unfinished) > 0 },
 	},
 	{name: "packed cells", format: 15, request: requestPackedCells, inCommand: hasPackedCells, drop: unpackCells},
+	{
+		name: "sizes that are measured on request", format: 15,
+		inCommand: hasAskedSize,
+		inSweep:   func(s *Sweep) bool { return s.HasTrigger(TriggerQuestion) },
+	},
 }

@@ -95,6 +95,10 @@ func (s Summary) DescribeTrigger() string {
 		return "job has grown"
 	case t.Kind == TriggerReport:
 		return "reported size"
+	case t.Kind == TriggerUse:
+		return "size in use"
+	case t.Kind == TriggerQuestion:
+		return "size asked for"
 	case t.Kind != proto.TriggerNewStack || t.Stack == nil:
 		return "repeat of " + string(t.Of)
 	case t.NewTorch || t.Repeats > 0:

@@ -14,6 +14,7 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID, withLaterRuns bool) {
 	if sweep == nil {
 		return // it went with the sweep that it repeats
 	}
+	firstCell := m.v.Records.Get(Key{Origin: sweep.Origin, Cell: sweep.Cells[0]})
 	delete(own(m, &m.v.Sweeps), id)
 	if !m.hasLaterSweepLocked(sweep) { // the earlier results are in force again, so what this sweep showed against them goes too
 		m.v.Inventory.Increases = m.v.Inventory.Increases.Keep(func(i Increase) bool { return i.Index != sweep.Index })
@@ -34,7 +35,7 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID, withLaterRuns bool) {
 	}
 	m.handOverChecksLocked(sweep)
 	if !sweep.IsForReport() && !sweep.IsSpotCheck() {
-		m.removeLoneReportSweepsLocked()
+		m.removeLoneReportSweepsLocked(firstCell)
 	}
 }
 

@@ -8,8 +8,15 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// TriggerReport is the trigger of a sweep that measures one size because jobs have reported that they need more there.
-const TriggerReport proto.TriggerKind = "report"
+// The triggers of the sweeps that measure a single size, outside any matrix.
+const (
+	// TriggerReport is for a size at which jobs have reported that they need more.
+	TriggerReport proto.TriggerKind = "report"
+	// TriggerUse is for a size that jobs use, and whose quota a run would lower.
+	TriggerUse proto.TriggerKind = "use"
+	// TriggerQuestion is for a size that somebody has asked about with --measure.
+	TriggerQuestion proto.TriggerKind = "question"
+)
 
 // ReportedSize is what such a sweep holds beside its one cell. It outlives the reports.
 type ReportedSize struct {
@@ -49,8 +56,16 @@ type SetReportedSize struct {
 	Size  ReportedSize   `json:"size"`
 }
 
-// IsForReport reports whether the sweep measures a reported size. It may be nil.
+// IsForReport reports whether the sweep measures a single size, with any of the three triggers. It may be nil.
 func (s *Sweep) IsForReport() bool { return s != nil && s.Reported != nil }
+
+// HasTrigger reports whether a sweep was started for one of some reasons.
+func (s *Sweep) HasTrigger(kinds ...proto.TriggerKind) bool { return s.Rollout.HasTrigger(kinds...) }
+
+func hasAskedSize(c Command) bool {
+	isAsked := func(add *AddSweep) bool { return add != nil && add.Rollout.HasTrigger(TriggerQuestion) }
+	return isAsked(c.AddSweep) || isAsked(c.jobs().Sweep)
+}
 
 // ListReportSweeps returns the sweeps of reported sizes, the oldest first.
 func (v View) ListReportSweeps() (sweeps []*Sweep) {
@@ -139,21 +154,35 @@ func (m *Machine) remeasureReportedLocked(origin proto.Origin, ids []proto.CellI
 	}
 }
 
-// removeLoneReportSweepsLocked removes the sweeps of reported sizes whose job no matrix has any more.
-func (m *Machine) removeLoneReportSweepsLocked() {
+// removeLoneReportSweepsLocked removes the sweeps of reported sizes whose job no matrix has any more. A size that was
+// asked for may have parameters that no matrix ever had, so it stays until the last matrix of its workload is removed.
+// removed is a cell of the matrix that just was.
+func (m *Machine) removeLoneReportSweepsLocked(removed *Record) {
 	sweeps := m.v.ListReportSweeps()
 	if len(sweeps) == 0 {
 		return
 	}
+	isOfWorkload := func(r *Record) bool {
+		return r.Key.Origin == removed.Key.Origin && r.Cell.Workload.Name == removed.Cell.Workload.Name
+	}
+
 	hasMatrix := map[jobOnPool]bool{}
+	workloadHasMatrix := false
 	isOfMatrix := func(id proto.MatrixID) bool { return m.v.Sweeps[id] != nil && !m.v.Sweeps[id].IsForReport() }
 	for _, record := range m.v.Records.All() {
 		if slices.ContainsFunc(record.Sweeps, isOfMatrix) {
 			hasMatrix[jobOnPoolOf(record)] = true
+			workloadHasMatrix = workloadHasMatrix || isOfWorkload(record)
 		}
 	}
+
 	for _, sweep := range sweeps {
-		if !hasMatrix[jobOnPoolOf(m.v.ReportedRecord(sweep))] {
+		record := m.v.ReportedRecord(sweep)
+		isLone := !hasMatrix[jobOnPoolOf(record)]
+		if sweep.HasTrigger(TriggerQuestion) {
+			isLone = isOfWorkload(record) && !workloadHasMatrix
+		}
+		if isLone {
 			m.removeSweepLocked(sweep.ID, false)
 		}
 	}

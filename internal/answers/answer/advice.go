@@ -15,6 +15,8 @@ type Advice struct {
 	// Remedies are changes that make the job fit its GPU or save over 10 % of its memory, fastest first. If no change
 	// makes the job fit, the change that comes closest is listed.
 	Remedies []Alternative `json:"remedies,omitempty"`
+	// Measure is set if a run would make the answer trusted. On request, it is also set if a run would lower it.
+	Measure *Measuring `json:"measure,omitempty"`
 }
 
 // Loading describes how the job is assumed to load its model onto the GPU, for example in which precision.
@@ -44,6 +46,8 @@ type Alternative struct {
 	Value int `json:"value,omitempty"`
 	// TimeRatio is the estimated run time with the change, divided by the time without it. It is 0 if unknown.
 	TimeRatio float64 `json:"time_ratio,omitempty"`
+	// MeasureCommand is set if the answer for the changed job is not trusted until this command has measured it.
+	MeasureCommand string `json:"measure_command,omitempty"`
 }
 
 // Describe formats the change and its effect, like "9876 MiB with chunks of 128, about 2 % slower".
@@ -93,5 +97,11 @@ func (a Advice) Hint() string {
 	if len(a.Remedies) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; it would need %s (%s)", a.Remedies[0].Describe(), a.Remedies[0].Flags)
+
+	first := a.Remedies[0]
+	hint := fmt.Sprintf("; it would need %s (%s)", first.Describe(), first.Flags)
+	if first.MeasureCommand != "" {
+		hint += ", which is not tested yet"
+	}
+	return hint
 }

@@ -1,19 +1,21 @@
 package answer
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// WayOut is advice at the end of a refusal that names a parameter. Each screen words it for its own readers, or leaves
-// it out if they cannot follow it.
+// WayOut is advice at the end of a refusal that names a parameter or a command. Each screen words it for its own
+// readers, or leaves it out if they cannot follow it.
 type WayOut struct {
 	Finding   string `json:"finding,omitempty" doc:"what the fleet has instead"`
 	Advice    string `json:"advice" doc:"the words before the parameter"`
 	Parameter string `json:"parameter,omitempty" doc:"the parameter to set"`
 	Value     string `json:"value,omitempty" doc:"its value, unless that is yours to choose"`
+	Command   string `json:"command,omitempty" doc:"a command line to run, in place of a parameter"`
 	// IsEstimate says that it leads only to an answer that is not for production.
 	IsEstimate bool `json:"-"`
 }
@@ -49,7 +51,7 @@ func (w WayOut) quoteValue() string {
 }
 
 func (w WayOut) describe(option string) string {
-	advice := strings.TrimSpace(w.Advice + " " + option)
+	advice := strings.TrimSpace(w.Advice + " " + cmp.Or(w.Command, option))
 	if w.Finding == "" {
 		return advice
 	}

@@ -37,9 +37,12 @@ type Refusal struct {
 // IsStale reports whether the coordinator has lost touch with the leader, so that another one may have an answer.
 func (r *Refusal) IsStale() bool { return r.Doubts.Has(warning.Stale) }
 
+// HasOnlyDoubts reports whether the policy would take the answer if it were trusted.
+func (r *Refusal) HasOnlyDoubts() bool { return len(r.objections) == 0 && !r.isSimulated }
+
 // DoesNotFit reports whether the only doubt is that the job has filled its card, which runs have shown.
 func (r *Refusal) DoesNotFit() bool {
-	isOnlyReason := len(r.objections) == 0 && !r.isSimulated && len(r.Doubts.Without(warning.SweepFailed)) == 0
+	isOnlyReason := r.HasOnlyDoubts() && len(r.Doubts.Without(warning.SweepFailed)) == 0
 	return isOnlyReason && r.isOverCard
 }
 

@@ -195,8 +195,7 @@ func readOpenCorrections(
 	corrections := map[proto.MatrixID]proto.Report{}
 	open := groupBySweep(lists.Keep(rollouts, func(r api.RolloutSummary) bool { return r.Open }))
 	for _, s := range sweeps {
-		hasTrigger := s.Rollout != nil && s.Rollout.Trigger != nil
-		if open[s.Matrix.ID] == nil || !hasTrigger || s.Rollout.Trigger.Kind != registry.TriggerReport {
+		if open[s.Matrix.ID] == nil || !s.Rollout.HasTrigger(registry.TriggerReport, registry.TriggerUse) {
 			continue
 		}
 		report, err := client.Sweep(ctx, s.Matrix.ID)

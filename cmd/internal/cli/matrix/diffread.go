@@ -26,8 +26,7 @@ type diffSide struct {
 // compareSides returns the report on two sides. Only the fleet has that of a miss, whose sweep is on both.
 func (a *app) compareSides(ctx context.Context, sides [2]diffSide, options diff.Options) (diff.Document, error) {
 	after := sides[1].Report
-	trigger := cmp.Or(after.Rollout, &proto.Rollout{}).Trigger
-	isOfReport := trigger != nil && trigger.Kind == registry.TriggerReport
+	isOfReport := after.Rollout.HasTrigger(registry.TriggerReport, registry.TriggerUse)
 	if isOfReport && sides[1].client != nil && sides[0].Report.Matrix.ID == after.Matrix.ID {
 		found, err := sides[1].client.CompareSweeps(ctx, url.Values{"after": {string(after.Matrix.ID)}})
 		return found.Document, a.Explain(err)

@@ -48,19 +48,18 @@ func (a *app) matrixListCommand() *cobra.Command {
 				list.Policies, list.Blocked = nil, nil
 			}
 			shown := answer.Sweeps
+			var sizes []registry.Summary
 			if !all {
-				shown = chooseSweeps(answer.Sweeps, list)
+				shown, sizes = splitOffSizes(shown, list)
+				shown = chooseSweeps(shown, list)
 			}
 			return a.Show(doc, func(w io.Writer) {
 				writeSweepList(w, shown, list, onlyOpen)
-				if more := len(answer.Sweeps) - len(shown); more > 0 {
-					older := lists.Counted(more, "older sweep")
-					fmt.Fprintf(w, "... and %s; fleetctl matrix list --all shows all.\n", older)
-				}
+				writeUnlisted(w, len(answer.Sweeps)-len(shown)-len(sizes), sizes)
 			})
 		})}
 	c.Flags().BoolVar(&onlyOpen, "open", false, "list only the rollouts that need a change or have no sure conclusion, and are not acknowledged")
-	c.Flags().BoolVar(&all, "all", false, "list old sweeps too; --json always does")
+	c.Flags().BoolVar(&all, "all", false, "list old sweeps and single sizes too; --json always does")
 	return c
 }
 

@@ -40,3 +40,22 @@ func TestOnlyAnOpenRolloutNeedsAction(t *testing.T) {
 		}
 	}
 }
+
+func TestSingleSizesAreOnlyCounted(t *testing.T) {
+	sweeps := make([]registry.Summary, 102)
+	for i := range sweeps {
+		sweeps[i].Matrix.ID = proto.MatrixID(fmt.Sprint(i))
+		sweeps[i].Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerQuestion}}
+	}
+	sweeps[0].State = registry.SweepRunning
+	sweeps[100].Rollout.Trigger.Kind = registry.TriggerUse
+	sweeps[101].Rollout = nil
+	list := api.RolloutList{Rollouts: []api.RolloutSummary{{Sweep: sweeps[100].Matrix, Open: true}}}
+
+	others, sizes := splitOffSizes(sweeps, list)
+	var text strings.Builder
+	writeUnlisted(&text, 0, sizes)
+	if len(others) != 2 || !strings.HasPrefix(text.String(), "... and 100 single sizes (1 running);") {
+		t.Errorf("the list has %d sweeps, and ends with %q", len(others), text.String())
+	}
+}

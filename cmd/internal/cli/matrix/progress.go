@@ -29,6 +29,8 @@ type progress struct {
 	watch    bool
 	verbose  bool
 	explain  bool
+	// isOfSize says that the sweep is that of a single size, whose formulas nobody waits for.
+	isOfSize bool
 	settledBar
 	stage  string    // the step, and the counts of cells, runs and the backlog
 	moved  time.Time // when that changed last
@@ -79,7 +81,11 @@ func (p *progress) show(r proto.Report) {
 	if step == "" { // the status follows
 		return
 	}
-	line := fmt.Sprintf("[%s] %s", describeElapsed(time.Since(p.began)), describeProgress(r, p.explain))
+	text := describeProgress(r, p.explain)
+	if p.isOfSize {
+		text = describeProgressOfSize(r)
+	}
+	line := fmt.Sprintf("[%s] %s", describeElapsed(time.Since(p.began)), text)
 	if r.State == "running" && r.Counts.Failed > 0 {
 		line += fmt.Sprintf(" %s failed.", lists.Counted(r.Counts.Failed, "cell"))
 	}

@@ -37,6 +37,10 @@ func describeRolloutState(report proto.Report, explain bool) (lines []string) {
 			say("a spot check: it records each cell again, and is removed when it has ended")
 		case t.Kind == registry.TriggerReport:
 			say("it measures a size at which jobs have reported that they need more")
+		case t.Kind == registry.TriggerUse:
+			say("it measures a size that jobs use, to lower its quota, for the rollout policy of %s", t.Of)
+		case t.Kind == registry.TriggerQuestion:
+			say("it measures a size that was asked for with quota recommend --measure")
 		case t.Kind == proto.TriggerGrowth:
 			say("started automatically: the job's results were out of date, for the rollout policy of %s", t.Of)
 		case r.Job != nil:

@@ -22,6 +22,7 @@ type request struct {
 	quotaflags.Question
 	inputs  quotaflags.Inputs
 	explain bool
+	measure bool
 	reader  quotaflags.Reader
 	command *cobra.Command
 }
@@ -75,6 +76,9 @@ more: give a range, a list or a file, and describe its loop with the flags below
 An answer that is not trusted is shown only on the screen, as an estimate and with the exit
 code 3. With --json or --format it is refused, unless you add --allow-untrusted.
 
+--measure has the fleet run exactly this size with these settings, waits, and prints the
+tested quota. It needs a write token, and runs nothing if the size has been tested.
+
 --format prints lines for a shell or a scheduler. Without --driver, they hold under every driver:`,
 		Example: "  fleetctl quota recommend --seq-len 384 --gpu \"RTX 5090\"\n" +
 			"  fleetctl quota recommend --seq-len 384 --format slurm\n" +
@@ -83,6 +87,7 @@ code 3. With --json or --format it is refused, unless you add --allow-untrusted.
 	q.addFlags(c, false, true)
 	q.AddExtrapolate(c)
 	q.inputs.Add(c)
+	c.Flags().BoolVar(&q.measure, measureFlag, false, "have the fleet measure this size first, and wait for that")
 	c.Flags().Lookup("kind").Usage = "kind of quota: allocator, process or device (default allocator; process for --format hami and mps)"
 	form.add(c)
 	a.TrustFlags(c)
@@ -94,13 +99,20 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		return err
 	}
 	q.setReader(form.Format == formatTable)
-	if err := a.prepare(ctx, q, slices.Contains([]string{formatTable, formatJSON, jobspec.Env}, form.Format)); err != nil {
+	runsHere := slices.Contains([]string{formatTable, formatJSON, jobspec.Env}, form.Format)
+	if err := a.prepare(ctx, q, runsHere && !q.measure); err != nil {
 		return err
 	}
 	ask := func() (api.Recommendation, error) {
 		return quotaflags.Ask(ctx, a.App, q.reader, q.encode(form.Format == formatTable), q.askFor(form))
 	}
 	inheritsVariables := form.Format == jobspec.Env || form.Format == jobspec.Slurm
+	if q.measure {
+		if err := a.measure(ctx, q, inheritsVariables); err != nil {
+			return err
+		}
+	}
+
 	var r api.Recommendation
 	if inheritsVariables {
 		r, err = q.AskUnder(quotaflags.OwnEnvironment, ask)
@@ -108,6 +120,7 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		r, err = ask()
 	}
 	if err != nil {
+		quotaflags.RewordMeasuring(err, q.measureCommand(""))
 		return a.explainRefusal(ctx, q, err)
 	}
 	switch form.Format {

@@ -195,6 +195,7 @@ func (s *screen) writeRemedies(label string, describe func(answer.Alternative) s
 			s.writeRow(label, strings.TrimRight(line, " "))
 		}
 		label = ""
+		s.writeHowToTest(remedy)
 	}
 }
 
@@ -238,6 +239,7 @@ func (s *screen) writeOtherLoadings() {
 		for _, other := range others {
 			s.writeField("otherwise", esmfold.DescribeOtherLoading(other))
 			s.writeRow("", "  ("+other.Flags+")")
+			s.writeHowToTest(other)
 		}
 		return
 	}
@@ -307,6 +309,7 @@ func (s *screen) finish() error {
 	s.writeField("source", describeSource(s.r))
 	s.writeAssumptions()
 	s.writeNextStep()
+	s.writeMeasuring()
 	switch {
 	case s.q.explain:
 		writeExplanation(s.w, s.r)
@@ -323,13 +326,16 @@ func (s *screen) finish() error {
 
 func (s *screen) writeNextStep() {
 	switch command := jobspec.RunCommand(s.r); {
+	case s.isEstimate && s.findMeasureCommand() != "": // writeMeasuring has the next step
 	case command != "" && s.isEstimate:
 		s.writeField("next", "get a trusted answer as the warning says, or add --allow-untrusted to use this estimate")
 	case command != "":
 		s.writeRunCommand(command)
 	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():
+		remedy := s.r.Advice.Remedies[0]
+		ask := s.q.commandFor(s.q.command.CommandPath(), remedy.Flags)
 		s.writeRow("next", "for the remedy's cap, run")
-		s.writeRow("", "  "+s.q.commandFor(s.q.command.CommandPath(), s.r.Advice.Remedies[0].Flags))
+		s.writeRow("", "  "+cmp.Or(s.findTestCommand(remedy), ask))
 		if plan := s.q.suggestPlan(); plan != "" {
 			s.writeRow("", "or, "+plan)
 		}

@@ -70,6 +70,10 @@ func Ask[T any](ctx context.Context, a *cli.App, reader Reader, q url.Values, ca
 	if reader == Person && !a.NamesServer() && !asksForFleetDrivers(q, p) {
 		workload := cmp.Or(q.Get("workload"), workloads.ESMFold)
 		fmt.Fprintln(a.Err, cli.OneLine(describeFallback(workload, listJobs(ctx, client))))
+		command := p.TakeCommand()
+		if r, isQuota := any(&other).(*api.Recommendation); isQuota && command != "" {
+			r.Advice.Measure = &answer.Measuring{Command: command}
+		}
 		return answer.InPlaceOfFleet(other, wording.StandInBuiltIn(p.Describe(api.WayOut.WithFlag))), nil
 	}
 	advice := "--server none answers from the built-in measurements"

@@ -17,6 +17,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -155,8 +156,23 @@ func Explain(a *cli.App, err error) error {
 	}
 	p, refused := errors.AsType[*api.Problem](err)
 	if refused && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity}, p.GetStatus()) {
+		command := p.TakeCommand()
+
 		// A refusal's reasons quote agents and matrices.
-		return exitcode.Usagef("%s", cli.OneLine(p.Describe(api.WayOut.WithFlag)))
+		text := cli.OneLine(p.Describe(api.WayOut.WithFlag))
+		if command != "" {
+			text += "\n" + cli.OneLine(answer.WayToMeasure(command).WithFlag())
+		}
+		return exitcode.Usagef("%s", text)
 	}
 	return a.Explain(err)
+}
+
+// RewordMeasuring replaces the command with which a refusal says to measure its question, if it has one. The fleet does
+// not know the user's other flags, such as --server. An empty command drops the advice.
+func RewordMeasuring(err error, command string) {
+	p, isRefused := errors.AsType[*api.Problem](err)
+	if isRefused && p.TakeCommand() != "" && command != "" {
+		p.AddWayOut(answer.WayToMeasure(command))
+	}
 }

@@ -286,10 +286,13 @@ func (k *Knowledge) isMisfit(t *Traits) bool { return t.isTooLarge && k.MatchesT
 // HasRun reports whether a run with the job's variables and torch has finished in a cell.
 func (k *Knowledge) HasRun(f *Fact) bool { return f.Traits.hasFinishedRun() && k.Owns(f) }
 
-// ListReportedSizes returns the sizes that have run only because of jobs' reports.
+// ListReportedSizes returns the sizes that have run only because jobs have reported that they need more there.
 func (k *Knowledge) ListReportedSizes() (sizes []Size) {
 	r := k.reader
 	for _, sweep := range r.View.ListReportSweeps() {
+		if !sweep.HasTrigger(registry.TriggerReport) { // the others did not run because they seemed to need more
+			continue
+		}
 		cell := r.View.ReportedRecord(sweep).Cell
 		size := Size{SeqLen: cell.SeqLen, Batch: cell.Batch}
 		if r.isOnlyReported(k.Table, size) && !slices.Contains(sizes, size) {

@@ -42,14 +42,24 @@ func (k *Knowledge) findNoise() proto.Bytes {
 		return 0
 	}
 	// Other allocator settings split blocks in their own ways, so they count only if the job's own have no test runs.
+	// Those of single sizes are too few to show that there is no noise.
 	cells := k.own
-	isTested := func(t *Traits) bool { return t.IsTested && k.MatchesTorch(t) }
-	if !cells.Overview().Any(isTested) {
+	tested := Filter{Domain: Everywhere(), Test: func(t *Traits) bool { return t.IsTested && k.MatchesTorch(t) }}
+	if isEmpty(k.reader.skipSingleSizes(cells.Select(tested))) {
 		cells = k.Cells
 	}
+
 	varies := func(t *Traits) bool { return t.varies && k.MatchesTorch(t) }
 	noise := FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies, Backward: true}))
-	return max(noise, findNoiseOfOnlySize(cells.Select(Filter{Domain: Everywhere(), Test: isTested})))
+	if relative := k.FindSweptRelative(); relative != nil {
+		noise = max(noise, relative.Noise())
+	}
+
+	ofMatrices := k.reader.skipSingleSizes(cells.Select(tested))
+	if isEmpty(ofMatrices) {
+		return max(noise, findNoiseOfOnlySize(cells.Select(tested)))
+	}
+	return max(noise, findNoiseOfOnlySize(ofMatrices))
 }
 
 // findNoiseOfOnlySize returns the noise that some tested cells show if all have the same size, and otherwise 0. No

@@ -29,14 +29,28 @@ func (f *Fact) readAllocations() allocations {
 type UnusedAxes struct{ Length, Batch bool }
 
 // UnusedAxes compares the recordings of the job's swept cells. It stops at the first that show a difference.
+//
+// A single size that was measured outside the matrices can show that an axis is unused, but cannot end that doubt. Two
+// such sizes may be alike by chance, so they are not compared where the job's matrices have other settings.
 func (k *Knowledge) UnusedAxes() UnusedAxes {
-	if k.isSameWithin(func(*Fact) Size { return Size{} }) {
+	unused := k.findUnusedAxes(false)
+	if unused != (UnusedAxes{}) || !slices.ContainsFunc(k.sweeps, k.reader.isOfSingleSize) {
+		return unused
+	}
+	if k.FindSweptRelative() != nil {
+		return UnusedAxes{}
+	}
+	return k.findUnusedAxes(true)
+}
+
+func (k *Knowledge) findUnusedAxes(withSingleSizes bool) UnusedAxes {
+	if k.isSameWithin(withSingleSizes, func(*Fact) Size { return Size{} }) {
 		return UnusedAxes{Length: true, Batch: true}
 	}
 	hasSeveralBatches := k.Summary.Domain.Batch[0] < k.Summary.Domain.Batch[1]
 	return UnusedAxes{
-		Length: k.isSameWithin(func(f *Fact) Size { return Size{Batch: f.Batch} }),
-		Batch:  hasSeveralBatches && k.isSameWithin(func(f *Fact) Size { return Size{SeqLen: f.SeqLen} }),
+		Length: k.isSameWithin(withSingleSizes, func(f *Fact) Size { return Size{Batch: f.Batch} }),
+		Batch:  hasSeveralBatches && k.isSameWithin(withSingleSizes, func(f *Fact) Size { return Size{SeqLen: f.SeqLen} }),
 	}
 }
 
@@ -53,7 +67,7 @@ func (u UnusedAxes) through(cell proto.Cell) proto.Domain {
 }
 
 // isSameWithin reports whether the swept cells of each row allocate alike, and some row has several sizes.
-func (k *Knowledge) isSameWithin(rowOf func(*Fact) Size) (hasSeveral bool) {
+func (k *Knowledge) isSameWithin(withSingleSizes bool, rowOf func(*Fact) Size) (hasSeveral bool) {
 	// The digest includes the allocator's segments, so only recordings with the same settings are compared.
 	type row struct {
 		Size
@@ -63,17 +77,30 @@ func (k *Knowledge) isSameWithin(rowOf func(*Fact) Size) (hasSeveral bool) {
 	compared := map[row]Size{}
 	isRecorded := func(t *Traits) bool { return t.hasAllocations && t.IsSwept && k.MatchesTorch(t) }
 	for f := range k.Cells.Select(Filter{Domain: Everywhere(), Test: isRecorded}) {
+		isSingleSize := k.reader.isSingleSize(f)
+		if isSingleSize && !withSingleSizes {
+			continue
+		}
+
 		at := row{rowOf(f), f.env, f.Torch}
 		seen[at] = cmp.Or(seen[at], f.readAllocations())
 		if seen[at] != f.readAllocations() {
 			return false
 		}
-		if slices.ContainsFunc(k.listSweeps(f), func(s *registry.Sweep) bool { return s.ComparesSizes }) {
+		if k.isCompared(f, isSingleSize) {
 			compared[at] = cmp.Or(compared[at], f.Size)
 			hasSeveral = hasSeveral || compared[at] != f.Size
 		}
 	}
 	return hasSeveral
+}
+
+// isCompared reports whether one of a cell's sweeps compares its sizes.
+func (k *Knowledge) isCompared(f *Fact, isSingleSize bool) bool {
+	if isSingleSize {
+		return k.Group.Workload.IsUsersOwn()
+	}
+	return slices.ContainsFunc(k.listSweeps(f), func(s *registry.Sweep) bool { return s.ComparesSizes })
 }
 
 // listSweeps returns those that have asked for a cell, the oldest first.

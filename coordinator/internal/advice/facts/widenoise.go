@@ -26,6 +26,9 @@ func (k *Knowledge) WideNoise() *WideNoise {
 	variesWidely := func(t *Traits) bool { return t.variesWidely && t.IsSwept && k.MatchesTorch(t) }
 	f := k.Cells.Find(Filter{Domain: Everywhere(), Test: variesWidely, Backward: true})
 	if f == nil {
+		if relative := k.FindSweptRelative(); relative != nil {
+			return relative.WideNoise()
+		}
 		return nil
 	}
 	swing := findSwing(f.record)

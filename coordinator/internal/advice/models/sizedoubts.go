@@ -21,8 +21,17 @@ type SizeDoubt struct {
 // SizeDoubts are all those about one job. Like ListHabitWarnings, they are no part of ListDoubts.
 type SizeDoubts []SizeDoubt
 
-// FindSizeDoubts returns those of a job.
-func FindSizeDoubts(known *facts.Knowledge) (doubts SizeDoubts) {
+// FindSizeDoubts returns those of a job. Settings that were measured only at single sizes also have those of the
+// job's matrix, since it takes several sizes to see them.
+func FindSizeDoubts(known *facts.Knowledge) SizeDoubts {
+	doubts := findOwnSizeDoubts(known)
+	if relative := known.FindSweptRelative(); relative != nil {
+		doubts = append(doubts, findOwnSizeDoubts(relative)...)
+	}
+	return doubts
+}
+
+func findOwnSizeDoubts(known *facts.Knowledge) (doubts SizeDoubts) {
 	unused := known.UnusedAxes()
 	reach := known.StepReach()
 	isSound := unused == (facts.UnusedAxes{}) && len(reach.Shortfalls) == 0

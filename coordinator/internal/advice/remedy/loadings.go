@@ -30,6 +30,7 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 		alt, changed := describeChanges([]change{c}), apply(j, c)
 		if j.Lengths == nil || r.Params["convert"] == "gpu" || changed.Params["convert"] == "gpu" {
 			if other, err := a.recommendJob(changed); err == nil {
+				alt.MeasureCommand = a.findMeasureCommand(changed, other)
 				out = append(out, withAmounts(alt, other))
 				continue
 			}

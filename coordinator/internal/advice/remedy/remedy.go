@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/measuring"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
@@ -31,13 +32,31 @@ func (a Finder) Answer(j answer.Job) (answer.Recommendation, error) {
 	a.options.OneBatchSize, a.builtInFlags = j.Lengths == nil && j.Batch > 1, listBuiltInFlags(j.Question)
 	a.options.SkipNoRetry = a.options.SkipNoRetry || j.SkipNoRetry
 	r, err := a.recommendJob(j)
-	if err == nil && j.Advise {
+	if err != nil {
+		return r, a.measuring().AddToRefusal(j, err)
+	}
+
+	r.Advice.Measure = a.measuring().Advise(j, r)
+	if j.Advise {
 		own := j
 		own.Origin, a.options.SkipNoRetry = r.Origin, true
 		r.Advice.OtherLoadings, r.Advice.Remedies = a.compareLoadings(own, r), a.findRemedies(own, r)
 		a.borrowRemedy(j, &r)
 	}
-	return r, err
+	return r, nil
+}
+
+func (a Finder) measuring() measuring.Adviser {
+	return measuring.Adviser{Source: a.Source, Options: a.options}
+}
+
+// findMeasureCommand returns the MeasureCommand of a changed job with an answer.
+func (a Finder) findMeasureCommand(changed answer.Job, r answer.Recommendation) string {
+	changed.Advise = false // a trusted answer needs no run, however much that might save
+	if advice := a.measuring().Advise(changed, r); advice != nil {
+		return advice.Command
+	}
+	return ""
 }
 
 func (a Finder) recommendJob(j answer.Job) (answer.Recommendation, error) {
@@ -94,7 +113,8 @@ func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answe
 			continue
 		}
 		if other, err := a.recommendJob(changed); err == nil && other.Total() <= goal {
-			out, chunked = append(out, newRemedy(j, changes, other)), chunked || changed.ChunkSize != j.ChunkSize
+			out = append(out, a.suggest(j, changes, other))
+			chunked = chunked || changed.ChunkSize != j.ChunkSize
 			if changed.Batch != j.Batch || changed.Loop.MaxTokens != j.Loop.MaxTokens {
 				break // this batch size fits, and smaller ones would only be slower
 			}
@@ -106,7 +126,7 @@ func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answe
 			ask = a.recommendLongest
 		}
 		if other, err := ask(apply(j, closest...)); err == nil && other.Total() < r.Total() {
-			out = append(out, newRemedy(j, closest, other))
+			out = append(out, a.suggest(j, closest, other))
 		}
 	}
 	slices.SortStableFunc(out, func(x, y answer.Alternative) int { return cmp.Compare(max(1, x.TimeRatio), max(1, y.TimeRatio)) })
@@ -118,6 +138,13 @@ func (a Finder) tensorsExceed(j answer.Job, limit proto.Bytes) bool {
 	q := longestOf(j)
 	m := a.Source.Model(q)
 	return m != nil && m.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize)+m.Outside() > limit
+}
+
+// suggest is newRemedy with the way to test it.
+func (a Finder) suggest(j answer.Job, changes []change, r answer.Recommendation) answer.Alternative {
+	alt := newRemedy(j, changes, r)
+	alt.MeasureCommand = a.findMeasureCommand(apply(j, changes...), r)
+	return alt
 }
 
 func newRemedy(j answer.Job, changes []change, r answer.Recommendation) answer.Alternative {

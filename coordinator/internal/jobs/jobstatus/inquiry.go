@@ -163,13 +163,13 @@ func (i *Inquiry) askPolicy(f Fleet, d jobchange.Deployment, record *registry.Re
 	pauses := []time.Duration{time.Minute, time.Hour, 6 * time.Hour}
 	for _, id := range record.Sweeps {
 		sweep := v.Sweeps[id]
-		if sweep.IsForReport() && sweep.Reported.Automatic && !sweep.Submitted.Before(i.First) {
+		if isAutomatic(sweep, registry.TriggerReport) && !sweep.Submitted.Before(i.First) {
 			i.next = sweep.Submitted.Add(pauses[min(i.sweeps, len(pauses)-1)])
 			i.sweeps++
 		}
 	}
 	switch {
-	case countToday(v, d, f.Now) >= policies[0].MaxPerDay:
+	case countToday(v, d, registry.TriggerReport, f.Now) >= policies[0].MaxPerDay:
 		return AtLimit
 	case f.Now.Before(i.next):
 		return Paused
@@ -177,10 +177,15 @@ func (i *Inquiry) askPolicy(f Fleet, d jobchange.Deployment, record *registry.Re
 	return Due
 }
 
-// countToday counts the sweeps that reports have started for a job on a GPU model within a day.
-func countToday(v registry.View, d jobchange.Deployment, now time.Time) (count int) {
+// isAutomatic reports whether a policy has started a sweep of a single size for some reason.
+func isAutomatic(sweep *registry.Sweep, kind proto.TriggerKind) bool {
+	return sweep.IsForReport() && sweep.Reported.Automatic && sweep.HasTrigger(kind)
+}
+
+// countToday counts the sweeps that one kind of report has started for a job on a GPU model within a day.
+func countToday(v registry.View, d jobchange.Deployment, kind proto.TriggerKind, now time.Time) (count int) {
 	for _, sweep := range v.Sweeps {
-		isRecent := sweep.IsForReport() && sweep.Reported.Automatic && now.Sub(sweep.Submitted) < recentFor
+		isRecent := isAutomatic(sweep, kind) && now.Sub(sweep.Submitted) < recentFor
 		if isRecent && isOfJob(v.ReportedRecord(sweep), d) {
 			count++
 		}
@@ -192,7 +197,7 @@ func countToday(v registry.View, d jobchange.Deployment, now time.Time) (count i
 // checks and sweeps, since their outcome may explain all its reports. Sizes that have had no run come first, and among
 // them the largest.
 func FindDue(v registry.View, inquiries []Inquiry, statuses []Status) (Inquiry, bool) {
-	open := lists.Keep(v.ListReportSweeps(), func(s *registry.Sweep) bool { return s.Reported.Ended == 0 })
+	open := listOpenSweeps(v, registry.TriggerReport)
 	due := lists.Keep(inquiries, func(i Inquiry) bool {
 		isRunning := func(s *registry.Sweep) bool { return i.Size.isOfJob(v.ReportedRecord(s)) }
 		return i.Stage == Due && !slices.ContainsFunc(open, isRunning) && !IsBusy(statuses, i.Origin, i.Cell)
@@ -203,6 +208,13 @@ func FindDue(v registry.View, inquiries []Inquiry, statuses []Status) (Inquiry, 
 	return slices.MinFunc(due, func(a, b Inquiry) int {
 		return cmp.Or(a.sweeps-b.sweeps, cmp.Compare(b.Boundary, a.Boundary))
 	}), true
+}
+
+// listOpenSweeps returns the sweeps of single sizes with some triggers whose end the leader has not seen yet.
+func listOpenSweeps(v registry.View, kinds ...proto.TriggerKind) []*registry.Sweep {
+	return lists.Keep(v.ListReportSweeps(), func(s *registry.Sweep) bool {
+		return s.Reported.Ended == 0 && s.HasTrigger(kinds...)
+	})
 }
 
 // IsBusy reports whether a cell's version of its job is being checked or swept on its GPU model and driver.

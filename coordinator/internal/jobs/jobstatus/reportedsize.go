@@ -27,6 +27,8 @@ type ReportedSize struct {
 	// Agent is on the host that reported, and Policy is the sweep whose policy covers the job. Either may be empty.
 	Agent  proto.AgentID
 	Policy proto.MatrixID
+	// IsInUse says that jobs have had no trouble there, and that the run is to lower its quota.
+	IsInUse bool
 	// swept are the job's cells that run the same program.
 	swept []*registry.Record
 }
@@ -69,7 +71,11 @@ func (s ReportedSize) Sweep(v registry.View, reported registry.ReportedSize) reg
 	trigger := proto.RolloutTrigger{Kind: registry.TriggerReport, Of: s.Policy, Agent: s.Agent}
 	record := cmp.Or(v.Records.Get(s.key()), &registry.Record{})
 	hasEnded := record.State() == proto.CellFailed || record.State() == proto.CellCancelled
+	search := proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone}
 	switch {
+	case s.IsInUse: // it takes test runs to give up a margin
+		trigger.Kind = registry.TriggerUse
+		search.Certify = proto.CertifyEdges
 	case record.IsCheck() && record.Recording() != nil: // it becomes a cell without a run, and the next sweep makes one
 		reported.Automatic = false
 	case record.Settled != nil && !record.IsCheck() && !hasEnded:
@@ -80,7 +86,7 @@ func (s ReportedSize) Sweep(v registry.View, reported registry.ReportedSize) reg
 		ID:        proto.MatrixID(reportSweepName + "-" + suffix),
 		Name:      reportSweepName,
 		Origin:    s.Origin,
-		Search:    proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone},
+		Search:    search,
 		Cells:     []proto.Cell{s.Cell},
 		Rollout:   &proto.Rollout{Trigger: &trigger},
 		RecordAll: true,

@@ -97,7 +97,7 @@ type Fleet struct {
 	Now    time.Time
 }
 
-// List returns the status of each deployment that has results or a policy.
+// List returns the status of each deployment that has a matrix's results or a policy.
 func List(f Fleet) (all []Status) {
 	view := f.Survey.View()
 	blocked := sync.OnceValue(func() []rollout.Blocked { return f.Policies.Blocked(view, f.Online, f.Now) })
@@ -114,7 +114,7 @@ func List(f Fleet) (all []Status) {
 		j.miss = findUncheckedMiss(view, d, misses)
 		j.Variant = names.Name(d.Workload)
 		j.policies = findPolicies(policies, d)
-		if len(d.Own)+len(d.Unswept)+len(j.policies) == 0 {
+		if len(d.Unswept)+len(j.policies) == 0 && areOnlyAskedFor(view, d.Own) {
 			continue
 		}
 		for _, gpu := range d.GPUs {

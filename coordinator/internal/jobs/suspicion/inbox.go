@@ -18,6 +18,8 @@ type Reports struct {
 	Count         int
 	Hosts, Tokens []string
 	First, Last   time.Time
+	// Uses counts all the jobs that had their memory.
+	Uses int
 }
 
 // Inbox holds reports until the leader has compared them with its answers, which can take a replay.
@@ -56,7 +58,11 @@ func (in *Inbox) Add(report jobreport.Report, token string, now time.Time) {
 	case !report.Question.ManyInputs: // the fleet predicts no peak of tensors for a loop
 		key := fmt.Sprintf("%#v %q", one.Ask(), report.Driver)
 		earlier, isWaiting := in.others[key]
-		if report.Peak > earlier.Peak && (isWaiting || len(in.others) < maxWaiting) {
+		if isWaiting && earlier.Peak >= report.Peak {
+			one = earlier
+		}
+		one.Uses = earlier.Uses + 1
+		if isWaiting || len(in.others) < maxWaiting {
 			in.others[key] = one
 		}
 	}

@@ -62,6 +62,9 @@ func Judge(v registry.View, r Reports, ask Asker) (registry.Suspicion, bool) {
 		s.Kind = registry.SuspectOutOfMemory
 	case err == nil && IsLarger(r.Peak, s.Predicted):
 		s.Kind = registry.SuspectLargerTensors
+	case err == nil && a.IsWorthARun():
+		s.Kind = LooseQuota
+		s.Reports = r.Uses
 	default:
 		return s, false
 	}

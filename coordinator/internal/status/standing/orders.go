@@ -38,7 +38,7 @@ func (o Order) Sweep(view registry.View) registry.AddSweep {
 	}
 	if old.IsForReport() {
 		add.Reported = &registry.ReportedSize{}
-		add.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerReport}}
+		add.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: triggerOf(old).Kind}}
 	}
 	return add
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/internal/test/toyfleet"
 	"github.com/oomfleet/oomfleet/coordinator/upkeep"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,6 +35,7 @@ var operatorActions = []*action{
 	submitAgain,
 	remeasureOutdated,
 	{operation: "submit", weight: 1, do: (*oracle).replacePolicy},
+	{operation: "measure", weight: 4, do: (*oracle).measureOne},
 	cancelOne,
 	{operation: "repeat", weight: 1, do: (*oracle).repeatCells},
 	{operation: "acknowledge", weight: 1, do: (*oracle).acknowledgeOne},
@@ -181,6 +183,25 @@ func (o *oracle) replacePolicy() string {
 func (o *oracle) remeasureOutdated() string {
 	o.tell("--remeasure is submitted without a file")
 	o.StartRemeasure(coordinator.SubmitRequest{})
+	return ""
+}
+
+// measureOne does what fleetctl quota recommend --measure does, within the sizes of a matrix or beyond them.
+func (o *oracle) measureOne() string {
+	m := o.pickMatrix()
+	asked := oracleQuestion{
+		Size:   facts.Size{SeqLen: toyfleet.HumpEnd + o.choice.IntN(64), Batch: pick(o, m.batches...)},
+		model:  modelOf(pick(o, o.GPUs...)),
+		driver: answer.AllDrivers,
+		env:    pick(o, m.env, m.env, expandable),
+		kind:   m.kind,
+	}
+	o.tell(fmt.Sprintf("%v is asked for with --measure", asked))
+
+	_, err := o.Leader.Submit(o.T.Context(), coordinator.SubmitRequest{Question: new(asked.asQuota())})
+	if !answer.IsRefusal(err, answer.NotCovered) { // no agent may be there
+		o.Must(err)
+	}
 	return ""
 }
 

@@ -173,6 +173,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags, command []string) (proto.Byt
 		return quotaflags.Ask(ctx, a.App, quotaflags.Program, q.Values(), f.inputs.Ask)
 	})
 	if err != nil {
+		quotaflags.RewordMeasuring(err, recommendCommand(c.Flags(), q)+" --measure")
 		return 0, explainRefusal(a.App, err)
 	}
 	if err := jobspec.CheckEnforceable(r, q.Origin); err != nil {
