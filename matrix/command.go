@@ -76,7 +76,7 @@ func resolveCommand(w proto.Workload, asked, all []proto.AgentInfo) (resolved pr
 		for i, text := range texts {
 			texts[i] = fmt.Sprintf("%s has %.200s", slices.Min(who[text]), cmp.Or(text, "none"))
 		}
-		return w, fmt.Sprintf("agents differ in the command %s (%s): start them all with the same configuration",
+		return w, fmt.Sprintf("agents differ in the command %s (%s): give them all the same configuration",
 			name, strings.Join(texts[:min(3, len(texts))], "; "))
 	case len(texts) == 0 || texts[0] == "":
 		return w, fmt.Sprintf("no agent for these cells has the command %s: %s", name, commandAdvice(name, others))
@@ -133,10 +133,8 @@ func (s *Spec) countGiven(name string) int {
 
 // commandAdvice says how to come by a command that is missing.
 func commandAdvice(name string, agents []proto.AgentInfo) string {
-	if len(agents) > 0 && agents[0].Stack.GPUKind() == proto.GPUVirtual {
-		return "give it to the virtual agents with --command; they run none from the configuration"
-	}
-	if len(agents) > 0 && agents[0].Origin == proto.OriginSimulated {
+	isVirtual := len(agents) > 0 && agents[0].Stack.GPUKind() == proto.GPUVirtual
+	if len(agents) > 0 && agents[0].Origin == proto.OriginSimulated && !isVirtual {
 		return "simulated agents run no commands; use an agent with a real GPU"
 	}
 	known := map[string]string{}
@@ -144,7 +142,11 @@ func commandAdvice(name string, agents []proto.AgentInfo) string {
 		maps.Copy(known, a.Commands)
 	}
 	delete(known, name)
-	return "add it under commands in their configuration, and start them again" + suggestion(name, slices.Sorted(maps.Keys(known)))
+	advice := "add it under commands in their configuration, which they take up within seconds"
+	if isVirtual {
+		advice += ", or start them with --command"
+	}
+	return advice + suggestion(name, slices.Sorted(maps.Keys(known)))
 }
 
 // idleAxes refuses several values of an axis that the command is not told: the answer

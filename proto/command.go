@@ -1,6 +1,7 @@
 package proto
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,6 +22,13 @@ const ParamCommand = "command"
 func (w Workload) Command() (text string, ok bool) {
 	text, ok = w.Params[ParamCommand]
 	return text, ok && CheckCommandName(w.Name) == nil
+}
+
+// HasSweepArguments reports whether the workload is a command in two parts, whose runs in a sweep are not the real job.
+func (w Workload) HasSweepArguments() bool {
+	text, isCommand := w.Command()
+	mayHave := isCommand && strings.Contains(text, commandline.SweepMarker) // far quicker than to split it
+	return mayHave && slices.Contains(commandline.Split(text), commandline.SweepMarker)
 }
 
 // WithCommand returns the workload with another text of its command, in that command's first version.
@@ -62,7 +70,12 @@ func CheckCommandName(name string) error {
 // Command is a program and its arguments, in which {seq_len}, {batch} and {chunk_size}
 // stand for a cell's values, and any other {name} for a parameter of its workload.
 // {--name} is a switch, which is there only if that parameter is true. For {scratch}, see WithScratch.
+//
+// A command in two parts has the real job, then commandline.SweepMarker, and then the arguments for a sweep.
 type Command []string
+
+// Real returns the job that users run, without the arguments for a sweep. The fleet itself never runs it.
+func (c Command) Real() Command { return commandline.SplitParts(c).Job }
 
 // maxCommandText bounds a command's text, which every cell carries.
 const maxCommandText = 4096
@@ -70,20 +83,20 @@ const maxCommandText = 4096
 // Validate says what is wrong with a command.
 func (c Command) Validate() error {
 	switch text := c.String(); {
-	case len(c) == 0 || c[0] == "":
+	case len(c.Real()) == 0 || c[0] == "":
 		return errors.New(`it names no program: write it like [python, fold.py, --length, "{seq_len}"]`)
 	case len(text) > maxCommandText:
 		return fmt.Errorf("it is longer than %d bytes: put it into a script", maxCommandText)
 	case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }):
 		return errors.New("it has a line break or another control character: put it into a script")
-	case len(c) == 1 && strings.Contains(c[0], " ") && !strings.HasPrefix(c[0], "/"):
+	case len(c.Real()) == 1 && strings.Contains(c[0], " ") && !strings.HasPrefix(c[0], "/"):
 		return errors.New("it is one word with spaces, and no shell splits it: put commas between the arguments")
 	}
-	return c.checkPlaceholders()
+	return cmp.Or(c.checkPlaceholders(), commandline.CheckParts(c))
 }
 
-// For is the command line of a cell. A placeholder stays as it is if the cell has no valid value for it;
-// Workload.CheckCommandParams says why.
+// For is the command line of a cell, with the arguments for a sweep in their places. A placeholder stays as it is if
+// the cell has no valid value for it; Workload.CheckCommandParams says why.
 func (c Command) For(cell Cell) []string {
 	sizes := map[string]string{
 		"seq_len":    strconv.Itoa(cell.SeqLen),
@@ -95,7 +108,7 @@ func (c Command) For(cell Cell) []string {
 	maps.DeleteFunc(all, func(name, _ string) bool { return IsReservedParam(name) })
 	maps.Copy(all, sizes)
 	words := make([]string, 0, len(c))
-	for i, word := range c {
+	for i, word := range commandline.SplitParts(c).Swept() {
 		values := all
 		if i == 0 { // a matrix must not choose the program
 			values = sizes

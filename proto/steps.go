@@ -10,6 +10,7 @@ const (
 	MaxStepKinds  = 8
 	MaxStepInputs = 12
 	MaxInputAxes  = 6
+	MaxLoops      = 16
 )
 
 // Steps is what a recording shows of the steps of a user's job. It has no kinds if the job has no steps that can be
@@ -18,8 +19,21 @@ type Steps struct {
 	Kinds []StepKind `json:"kinds,omitempty"`
 	// Rises says that the job would take more memory with more steps.
 	Rises bool `json:"rises,omitempty"`
+	// Loops is set if the memory of one of them rises. Those come first. A recording of release 0.15.0 has none.
+	Loops []Loop `json:"loops,omitempty"`
 	// Settling is empty for a recording of release 0.15.0 until the leader has looked at its trace.
 	Settling Settling `json:"settling,omitempty"`
+}
+
+// Loop is one loop of a job, such as that over its prompts, or that over the tokens of a reply.
+type Loop struct {
+	// Steps is the most that it took in a row.
+	Steps int `json:"steps"`
+	// Rises says that the job would take more memory if this loop were longer.
+	Rises bool `json:"rises,omitempty"`
+	// WritesTokens says that its steps are the tokens of a reply. WithPrompt is then as in StepKind.
+	WritesTokens bool `json:"writes_tokens,omitempty"`
+	WithPrompt   int  `json:"tokens_with_prompt,omitempty"`
 }
 
 // AreUneven reports whether the training steps differ in size, or any steps if the job does not train.

@@ -39,6 +39,7 @@ func words() template.FuncMap {
 		"sweepState": wording.SweepState, "cellProgress": wording.CellProgress, "countTested": wording.CountTested,
 		"verdictOn": verdictOn, "notes": listNotes,
 		"runCommand": jobspec.RunCommand,
+		"runRemark":  jobspec.RemarkOnRun,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
 		"jobFlags":   dropServerFlags,

@@ -26,6 +26,12 @@ var features = []feature{
 		drop:      dropSettingsUse,
 		inRun:     func(r *Run) bool { return r.Meters.SettingsUse != "" },
 	},
+	{
+		name: "a job's loops", format: 15,
+		inCommand: func(c Command) bool { return hasLoops(c.evidence().Steps) },
+		drop:      dropLoops,
+		inRun:     func(r *Run) bool { return hasLoops(r.Steps) },
+	},
 	{name: FeatureJoinedChecks, format: 15, inCommand: hasJoinedChecks, drop: dropJoins},
 	{
 		name: "healing of unfinished cells", format: 15,

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -22,7 +24,7 @@ func (c *Commands) UnmarshalYAML(n *yaml.Node) error {
 	*c = Commands{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		name := n.Content[i].Value
-		words, err := wordsOf(n.Content[i+1])
+		words, err := readCommand(n.Content[i+1])
 		if err == nil {
 			err = c.Add(name, words)
 		}
@@ -46,6 +48,37 @@ func (c Commands) Add(name string, words proto.Command) error {
 	}
 	c[name] = words
 	return nil
+}
+
+// readCommand reads a list of words, or the two lists run and sweep.
+func readCommand(n *yaml.Node) (proto.Command, error) {
+	n = cmp.Or(n.Alias, n)
+	if n.Kind != yaml.MappingNode {
+		return wordsOf(n)
+	}
+
+	parts := map[string]proto.Command{}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key := n.Content[i].Value
+		if key != "run" && key != "sweep" {
+			return nil, fmt.Errorf("unknown key %.80q: a command has the real job under run, "+
+				"and the arguments for a sweep under sweep", key)
+		}
+		if _, isRepeated := parts[key]; isRepeated {
+			return nil, fmt.Errorf("it has %s twice: keep one", key)
+		}
+		words, err := wordsOf(n.Content[i+1])
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		parts[key] = words
+	}
+
+	if len(parts) < 2 {
+		return nil, errors.New("it needs both run, with the real job, and sweep, with the arguments for a sweep; " +
+			"if a sweep is to run the real job, write only its list of words")
+	}
+	return slices.Concat(parts["run"], proto.Command{commandline.SweepMarker}, parts["sweep"]), nil
 }
 
 func wordsOf(list *yaml.Node) (words proto.Command, err error) {

@@ -16,7 +16,8 @@ import (
 )
 
 // CommandUsage is the help of --command, which `dev` hands on to its agents.
-const CommandUsage = "a command that matrix files may run, split at spaces: 'fold=python fold.py {seq_len}'; may be repeated"
+const CommandUsage = "a command that matrix files may run, split at spaces, with any arguments for a sweep after " +
+	"the word sweep: 'fold=python fold.py {seq_len} sweep: --limit 5'; may be repeated"
 
 // ParseCommands reads the values of --command.
 func ParseCommands(values []string) (config.Commands, error) {

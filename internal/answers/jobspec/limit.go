@@ -145,9 +145,13 @@ func envForTorch(r answer.Recommendation, torch string) map[string]string {
 	return maps.Collect(maps.All(r.Env))
 }
 
-// describeRun returns the whole shell line that starts the job under its quota.
+// describeRun returns the whole shell line that starts the job under its quota, with any remark as a comment.
 func (b *builder) describeRun() string {
-	return PrepareRun(b.r) + runWithCap(b.r, b.r.Quota, b.o.Torch)
+	line := PrepareRun(b.r) + runWithCap(b.r, b.r.Quota, b.o.Torch)
+	if remark := RemarkOnRun(b.r); remark != "" {
+		return line + "  # " + remark
+	}
+	return line
 }
 
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds

@@ -28,6 +28,7 @@ const (
 	ChangedByOutput  Code = "changed_by_output"
 	SameAtAllSizes   Code = "same_at_all_sizes"
 	FellShort        Code = "fell_short"
+	HidesGrowth      Code = "hides_growth"
 	RisesWithSteps   Code = "rises_with_steps"
 	WritesSamples    Code = "writes_samples"
 	VariesWidely     Code = "varies_widely"
@@ -89,12 +90,13 @@ func Definitions() []Definition {
 			"in a recording of this size or one around it, the job's inputs did not reach the size, or it trained " +
 				"for too few steps",
 		},
+		{HidesGrowth, unchecked, "the arguments for a sweep may set the number of tokens, or shorten a loop that rises"},
 		{WithheldVariable, unchecked, "the job looks up a variable that its agent has and does not pass on"},
 		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
 		{Noisy, note, "the job's memory differs from run to run, and the answer has a margin for that"},
-		{RisesWithSteps, note, "the job's memory rises with each step, so the answer holds only for the swept command"},
+		{RisesWithSteps, note, "the job's memory rises with each step, so the answer holds only for its own command"},
 		{WritesSamples, note, "the job also generates, so the answer holds for more training but no more tokens"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
 		{OverCard, note, "the amount is more than the card has"},

@@ -111,7 +111,7 @@ func (l List) Verdict() string {
 	case l.Has(Missed):
 		return proto.CheckMissed
 	case l.Has(Untested, BeyondSweep, SweepFailed, StandIn),
-		l.Has(BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, FellShort, VariesWidely):
+		l.Has(BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, FellShort, HidesGrowth, VariesWidely):
 		return proto.CheckUntested
 	}
 	return proto.CheckPassed

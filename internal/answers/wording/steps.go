@@ -9,9 +9,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// howToPad leads to a matrix from which the fleet can tell that the job's real runs may not pad.
-const howToPad = `by an option or parameter with "pad" in its name, such as --pad_to_max_length True, so that its ` +
-	"answers get a margin for runs that do not pad"
+// howToPad leads to a job of which the fleet can tell that its real runs may not pad. A function has only parameters.
+const howToPad = `by an argument in its command's sweep part, such as --pad_to_max_length True, or by a parameter ` +
+	`with "pad" in its name, so that its answers get a margin for runs that do not pad`
 
 // FellShort is for a job with some cells, sorted by size, in which it has not reached the size. It names the largest.
 func FellShort(shortfalls []reach.Shortfall) warning.Warning {
@@ -73,11 +73,39 @@ func LacksSteps() warning.Warning {
 // RisesWithSteps is for a job that keeps more memory with each step.
 func RisesWithSteps(job proto.Workload) warning.Warning {
 	swept := "the command that was swept"
-	if job.IsFunction() {
+	switch {
+	case job.IsFunction():
 		swept = "the steps that its function takes"
+	case job.HasSweepArguments():
+		swept = "the steps or tokens that its command has"
 	}
 	return newf(warning.RisesWithSteps, "the job's memory rises with each step or token, so this holds only for %s, "+
 		"and not for more of them", swept)
+}
+
+// HidesGrowth is for a job whose arguments for a sweep may have shortened a loop whose memory rises.
+func HidesGrowth(hidden reach.HiddenGrowth) warning.Warning {
+	const (
+		risk     = "so the real job may need far more: take it out of the command's sweep part"
+		submit   = "and submit its matrix again"
+		ofTokens = "the number of tokens that the job writes"
+		ofLoop   = "a loop whose memory rises with each step"
+	)
+	argument := fmt.Sprintf("%.200s", hidden.Argument)
+
+	switch {
+	case hidden.IsOfTokens && hidden.IsCertain:
+		return newf(warning.HidesGrowth, "the sweep's argument %s gives %s, %s, %s; if it has that number only by "+
+			"chance, give it another one", argument, ofTokens, risk, submit)
+	case hidden.IsOfTokens:
+		return newf(warning.HidesGrowth, "the sweep's argument %s may set %s, %s, or give the real job an argument "+
+			"with that number, such as --max-new-tokens 64, %s", argument, ofTokens, risk, submit)
+	case hidden.IsCertain:
+		return newf(warning.HidesGrowth, "the sweep's argument %s shortens %s, %s, or have the job keep no tensors "+
+			"of earlier steps on the GPU, %s", argument, ofLoop, risk, submit)
+	}
+	return newf(warning.HidesGrowth, "the sweep's argument %s may shorten %s, %s, or have the job keep no tensors "+
+		"of earlier steps on the GPU, %s", argument, ofLoop, risk, submit)
 }
 
 // WritesSamples is for a job whose memory rises with the tokens that it generates, but not with its training.

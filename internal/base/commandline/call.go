@@ -35,7 +35,7 @@ func ParseTemplate(words []string) Call {
 	words = splitShellScript(words)
 	for i, word := range words {
 		isModule := i > 0 && words[i-1] == "-m"
-		if isModule || slices.Contains([]string{".py", ".pyz", ".sh", ".bash"}, path.Ext(word)) {
+		if isModule || isScript(word) {
 			return newCall(words, i)
 		}
 	}
@@ -65,7 +65,7 @@ func nameFile(words []string, at int) string {
 // splitShellScript replaces the script of sh -c with its words.
 func splitShellScript(words []string) []string {
 	for i := 2; i < len(words); i++ {
-		if strings.HasSuffix(words[i-1], "c") && shellProgram().MatchString(path.Base(words[i-2])) {
+		if isShellScript(words, i) {
 			unquoted := strings.NewReplacer(`"`, "", "'", "", ";", " ; ").Replace(words[i])
 			return slices.Concat(words[:i-2], strings.Fields(unquoted), words[i+1:])
 		}

@@ -12,6 +12,9 @@
 //
 // A training job has also fallen short, whatever its shapes, if its recording ends before its memory has settled.
 //
+// Nor does a recording show what the real job needs if the arguments for its sweep have shortened a loop whose memory
+// rises. FindHiddenGrowth judges that.
+//
 // The package is pure. Start reading at FindShortfalls.
 package reach
 

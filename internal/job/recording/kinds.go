@@ -47,7 +47,8 @@ func DescribeSteps(rec *trace.Recording, watched Watched) *proto.Steps {
 	described := &proto.Steps{Settling: h.judgeSettling(watched.Optimizers)}
 	varies := map[*loop]bool{}
 	var replies []*loop
-	for _, kind := range sortIntoKinds(steps) {
+	kinds := sortIntoKinds(steps)
+	for _, kind := range kinds {
 		summary := kind.describe()
 		if len(summary.Inputs) == 0 && kind.steps[0].loop != nil {
 			summary.Differs = h.mayMeetLargerStep(*kind.steps[0].loop)
@@ -62,6 +63,7 @@ func DescribeSteps(rec *trace.Recording, watched Watched) *proto.Steps {
 		}
 		described.Kinds = append(described.Kinds, summary)
 	}
+	described.Loops = h.describeLoops(steps, kinds, described.Kinds, varies)
 	generates := slices.ContainsFunc(described.Kinds, reach.Generates)
 	described.Kinds = keepLargest(described.Kinds)
 	if generates && !reach.WritesSamples(described) {
@@ -170,19 +172,19 @@ const (
 // the loops that vary, of which nil stands for all that are a guess. It leaves out the loops that write samples.
 func (h *history) rises(steps []step, varies map[*loop]bool, samples []*loop) bool {
 	for i := range h.loops {
-		l := &h.loops[i]
-		if slices.Contains(samples, l) {
-			continue
-		}
-		if h.findGrowthRate(*l) > 0 {
-			return true
-		}
-		isUneven := varies[l] || (l.guessed && varies[nil])
-		if !isUneven && !endsWithLayers(steps, l) && h.risesAtEnd(*l) {
+		if l := &h.loops[i]; !slices.Contains(samples, l) && h.risesIn(l, steps, varies) {
 			return true
 		}
 	}
 	return false
+}
+
+func (h *history) risesIn(l *loop, steps []step, varies map[*loop]bool) bool {
+	if h.findGrowthRate(*l) > 0 {
+		return true
+	}
+	isUneven := varies[l] || (l.guessed && varies[nil])
+	return !isUneven && !endsWithLayers(steps, l) && h.risesAtEnd(*l)
 }
 
 // endsWithLayers reports whether the last two steps of a loop begin with different modules. The script then loops over

@@ -21,6 +21,8 @@ type kind struct {
 	modules map[uint64]int
 	// replies are the loops in which describe has found it to add tokens.
 	replies []*loop
+	// starts are the steps that go on with no reply, as describe has found.
+	starts []step
 }
 
 func sortIntoKinds(steps []step) (kinds []*kind) {
@@ -104,6 +106,7 @@ func (k *kind) describe() proto.StepKind {
 		} else {
 			tokens = 1
 			firsts = append(firsts, inputs)
+			k.starts = append(k.starts, s)
 			calls := fmt.Sprint(len(s.calls), inputs)
 			bytesByCalls[calls] = append(bytesByCalls[calls], s.bytes)
 			for _, input := range inputs {

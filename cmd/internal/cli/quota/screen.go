@@ -297,6 +297,9 @@ func (s *screen) writeRunCommand(command string) {
 		unset += "-u " + name + " "
 	}
 	s.writeRow("run", jobspec.PrepareRun(s.r)+cli.Prefixed("env ", unset)+command)
+	if remark := jobspec.RemarkOnRun(s.r); remark != "" {
+		s.writeField("", remark)
+	}
 }
 
 // finish writes the rows that every answer ends with, and returns the exit code of an estimate.

@@ -2,8 +2,8 @@ package facts
 
 import "regexp"
 
-// A job that pads only for its sweep makes the same recordings as one that always does. Only its matrix can tell that
-// padding is a choice, which its real runs may well make otherwise.
+// A job that pads only for its sweep makes the same recordings as one that always does. If its command is in one
+// part, only its words can tell that padding is a choice, which its real runs may well make otherwise.
 var (
 	paddingWord = regexp.MustCompile(
 		`((^|[^A-Za-z])p|P)ad(ded|ding)?([^a-z]|$)|(^|[^A-Z])PAD(DED|DING)?([^A-Z]|$)`)

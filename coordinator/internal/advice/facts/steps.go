@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +16,8 @@ type stepTraits struct {
 	hasSteps, lacksSteps           bool
 	rises, writesSamples, isUneven bool
 	// isUnsettled says that one of them ends before the job's training has settled.
-	isUnsettled bool
+	isUnsettled  bool
+	hiddenGrowth reach.HiddenGrowth
 }
 
 func (f *Fact) readStepTraits() (t stepTraits) {
@@ -25,6 +27,7 @@ func (f *Fact) readStepTraits() (t stepTraits) {
 		t.rises = t.rises || steps.Rises
 		t.writesSamples = t.writesSamples || reach.WritesSamples(steps)
 		t.isUneven = t.isUneven || steps.AreUneven()
+		t.hiddenGrowth = cmp.Or(t.hiddenGrowth, reach.FindHiddenGrowth(f.Cell, steps))
 	}
 	t.lacksSteps = f.record.FindRecordingWithoutSteps() != nil
 	return t
@@ -54,9 +57,22 @@ func (t *Table) WritesSamples() bool {
 	return t.Cells.Overview().Any(func(t *Traits) bool { return t.writesSamples })
 }
 
-// MayHaveUnevenSteps reports whether the job's real runs may have steps of different sizes. All sweeps of its name
-// count, since one that pads is usually made for a job that does not.
+// HiddenGrowth returns an argument for the job's sweep that may have shortened a loop whose memory rises, if any has.
+func (t *Table) HiddenGrowth() (_ reach.HiddenGrowth, isFound bool) {
+	hasHiddenGrowth := func(t *Traits) bool { return t.hiddenGrowth.Argument != "" }
+	if f := t.Cells.Find(Filter{Domain: Everywhere(), Test: hasHiddenGrowth}); f != nil {
+		return f.hiddenGrowth, true
+	}
+	return reach.HiddenGrowth{}, false
+}
+
+// MayHaveUnevenSteps reports whether the job's real runs may have steps of different sizes. They always may if its
+// sweep has arguments of its own. Otherwise all sweeps of its name count, since one that pads is usually made for a job
+// that does not.
 func (k *Knowledge) MayHaveUnevenSteps() bool {
+	if k.Group.Workload.HasSweepArguments() {
+		return true
+	}
 	if !k.Cells.Overview().Any(func(t *Traits) bool { return t.hasSteps }) {
 		return false
 	}

@@ -40,7 +40,9 @@ func ListHabitWarnings(known *facts.Knowledge) warning.List {
 	if known.LacksSteps() {
 		warnings = warnings.With(wording.LacksSteps())
 	}
-	switch {
+	switch hidden, isHidden := known.HiddenGrowth(); {
+	case isHidden:
+		warnings = warnings.With(wording.HidesGrowth(hidden))
 	case known.RisesWithSteps():
 		warnings = warnings.With(wording.RisesWithSteps(known.Group.Workload))
 	case known.WritesSamples():

@@ -7,7 +7,7 @@ func UsableSteps(sent *proto.Steps) *proto.Steps {
 	if sent == nil {
 		return nil
 	}
-	usable := &proto.Steps{Rises: sent.Rises}
+	usable := &proto.Steps{Rises: sent.Rises, Loops: sent.Loops[:min(len(sent.Loops), proto.MaxLoops)]}
 	if sent.Settling.IsKnown() {
 		usable.Settling = sent.Settling
 	}

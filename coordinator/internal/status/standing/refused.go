@@ -14,7 +14,7 @@ import (
 // keepRefusals returns the doubts that can hold at a size that has run. Only a change by the job's owner ends them.
 func keepRefusals(doubts warning.List) warning.List {
 	return doubts.Only(warning.BandsUnknown, warning.ChangedByOutput, warning.SameAtAllSizes, warning.UnusedSize,
-		warning.FellShort, warning.WithheldVariable, warning.VariesWidely)
+		warning.FellShort, warning.HidesGrowth, warning.WithheldVariable, warning.VariesWidely)
 }
 
 // findRefusals returns those of the last of some cells that has any. all are the doubts within their range.

@@ -171,7 +171,9 @@ func adviseToWaitFor(others []string) string {
 
 // listDoubtsAboutJob returns those that end when either the job or its matrix is changed.
 func listDoubtsAboutJob() []warning.Code {
-	return []warning.Code{warning.WithheldVariable, warning.UnusedSize, warning.SameAtAllSizes, warning.FellShort}
+	return []warning.Code{
+		warning.WithheldVariable, warning.UnusedSize, warning.SameAtAllSizes, warning.FellShort, warning.HidesGrowth,
+	}
 }
 
 // adviseOnDoubts returns nothing if their messages say all that there is to do.
@@ -182,7 +184,7 @@ func adviseOnDoubts(doubts warning.List) (advice, command string) {
 	case doubts.Has(warning.VariesWidely):
 		return "change the job as that says, and run", remeasureFileCommand
 	case doubts.Has(warning.ChangedByOutput), doubts.Has(listDoubtsAboutJob()...):
-		return "do as that says, restart the agents if their command has changed, and run", submitAgainCommand
+		return "do as that says, and run", submitAgainCommand
 	}
 	return "change the matrix as that says, and run", submitAgainCommand
 }

@@ -13,25 +13,26 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// checkCommand refuses a command that an answer is known not to hold for: the swept one with larger sizes than were
-// asked about, and any but the swept one if the job's memory rises with its steps. One that only writes samples
+// checkCommand refuses a command that an answer is known not to hold for: the job's own with larger sizes than were
+// asked about, and any but the job's own if the job's memory rises with its steps. One that only writes samples
 // may train for longer. hasOneBatch says that the question names a batch size, and not a number of tokens.
 func checkCommand(r answer.Recommendation, command []string, hasOneBatch bool) error {
 	text, isCommand := r.Command()
 	if !isCommand {
 		return nil
 	}
-	swept := commandline.ParseTemplate(fillParams(commandline.Split(text), r.Params))
+	own := proto.Command(commandline.Split(text)).Real()
+	swept := commandline.ParseTemplate(fillParams(own, r.Params))
 	given, isSweptScript := swept.FindIn(command)
 	if err := checkSizes(r, swept, given, hasOneBatch); err != nil {
 		return err
 	}
-	why := "its memory rises with each step or token, so its cap holds only for the command that was swept"
+	why := "its memory rises with each step or token, so its cap holds only for the command that the agents have"
 	switch warnings := r.WarningList(); {
 	case warnings.Has(warning.RisesWithSteps):
 	case warnings.Has(warning.WritesSamples):
-		why = "its memory rises with each token that it writes, so its cap holds only for the command that was " +
-			"swept, with any --max_steps or --epochs"
+		why = "its memory rises with each token that it writes, so its cap holds only for the command that the " +
+			"agents have, with any --max_steps or --epochs"
 		swept = swept.WithoutTrainingLength()
 		given = given.WithoutTrainingLength()
 	default:
@@ -45,7 +46,8 @@ func checkCommand(r answer.Recommendation, command []string, hasOneBatch bool) e
 		return nil
 	}
 	return exitcode.Usagef("the job was not started: %s (%s), and this one differs: %s. Give the agents the command "+
-		"that you run, and sweep that", why, cli.OneLine(text), cli.OneLine(change))
+		"that you run, with the arguments that shorten it in its sweep part, and sweep that",
+		why, cli.OneLine(own.String()), cli.OneLine(change))
 }
 
 // fillParams leaves the placeholders of the sizes and of the scratch folder as they are.
