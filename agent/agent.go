@@ -124,6 +124,8 @@ type Deps struct {
 	Baseline BaselineMeter
 	// HearComparison, if not nil, gets what other agents have found of their forks. It must not block.
 	HearComparison func(proto.ForkComparison)
+	// ListCommands, if not nil, returns Commands and CommandsRefused of a new description, without waiting for a run.
+	ListCommands func() (texts map[string]string, refusal string)
 	// Siblings is the same for all agents of one process. It may be nil for an agent that has a process to itself.
 	Siblings *Siblings
 }

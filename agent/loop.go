@@ -44,6 +44,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.refreshBaseline(ctx)
 	defer inBackground(ctx, a.announce)()
 	defer inBackground(ctx, a.watchJobs)()
+	defer inBackground(ctx, a.followCommands)()
 	defer inBackground(ctx, func(ctx context.Context) { a.awaitDrain(ctx, takeNoMore, cancel) })()
 	// A task that arrives at this very moment is handed back.
 	a.idle = time.AfterFunc(a.cfg.IdleTimeout, func() { a.Drain("it has had no task for "+a.cfg.IdleTimeout.String(), 0) })
@@ -97,7 +98,8 @@ func (a *Agent) info(d probe.Description) proto.AgentInfo {
 	meantToRun := a.cfg.IdleTimeout == noIdleTimeout && !a.cfg.OnDemand
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
 		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle,
-		WatchesJobs: d.WatchesJobs, WatchRules: rules, FindsSteps: true, MeantToRun: meantToRun}
+		WatchesJobs: d.WatchesJobs, WatchRules: rules, FindsSteps: true, MeantToRun: meantToRun,
+		CommandsRefused: d.CommandsRefused}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes

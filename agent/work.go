@@ -58,7 +58,7 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
 		return nil
 	}
-	if a.hasOtherJob(task, on) {
+	if a.hasOtherJob(task) {
 		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
 		return nil
 	}
@@ -82,13 +82,14 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 }
 
 // hasOtherJob reports whether the agent would run another version of a task's job, as it last found.
-func (a *Agent) hasOtherJob(task proto.Task, on probe.Description) bool {
+func (a *Agent) hasOtherJob(task proto.Task) bool {
 	w := task.Cell.Workload
-	if text, isCommand := w.Command(); isCommand && on.Commands[w.Name] != "" && on.Commands[w.Name] != text {
+	self := a.self.now()
+	if text, isCommand := w.Command(); isCommand && self.Commands[w.Name] != "" && self.Commands[w.Name] != text {
 		return true
 	}
 	id := w.JobID(task.Origin)
-	return jobLook{watch: a.jobs.watchOf(id), state: a.self.now().Jobs[id]}.hasOtherVersion(task.Cell)
+	return jobLook{watch: a.jobs.watchOf(id), state: self.Jobs[id]}.hasOtherVersion(task.Cell)
 }
 
 // runDirect runs a task that a coordinator sent to this very GPU, whatever torch its cell

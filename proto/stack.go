@@ -65,6 +65,8 @@ type AgentInfo struct {
 	QuotaKinds []QuotaKind `json:"quota_kinds"`
 	// Commands are the texts of the commands that it may run, by name.
 	Commands map[string]string `json:"commands,omitempty"`
+	// CommandsRefused is the error in its configuration file, for as long as it keeps the commands from before.
+	CommandsRefused string `json:"commands_refused,omitempty" doc:"Why it cannot use its changed configuration."`
 	// TakesChecks is always set. No coordinator reads it, but the API's documents promise it.
 	TakesChecks bool `json:"takes_checks,omitempty"`
 	// WatchesJobs says that its runs have a Manifest, and that it answers Control.Jobs in Jobs.

@@ -34,22 +34,10 @@ type Command struct {
 // recordingFolder, in the work folder, holds the recorder, and its reports during a command's run.
 const recordingFolder = "recording"
 
-// commandTexts is what the agent announces of its commands; nil for none.
-func (c Config) commandTexts() map[string]string {
-	if len(c.Commands) == 0 {
-		return nil
-	}
-	texts := make(map[string]string, len(c.Commands))
-	for name, command := range c.Commands {
-		texts[name] = command.Words.String()
-	}
-	return texts
-}
-
 // runCommand runs the agent's own command of the task's name, if its text is the cell's.
 func (p *Prober) runCommand(ctx context.Context, task proto.Task, plan *forking.Plan) (observed, error) {
 	name := task.Cell.Workload.Name
-	command, known := p.cfg.Commands[name]
+	command, known := p.jobs.Commands[name]
 	if text, _ := task.Cell.Workload.Command(); !known || command.Words.String() != text {
 		var seen observed
 		seen.Evidence = proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",

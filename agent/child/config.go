@@ -36,6 +36,8 @@ type Config struct {
 	WorkDir  string
 	// Files has, by a workload's name, the files that are watched or ignored beyond the usual rules.
 	Files map[string]Files
+	// FollowJobs, if not nil, takes the place of Commands and Files. It is called from any goroutine, and must not block.
+	FollowJobs func() JobConfig
 	// Meter reads the card; nil for a simulated runner, which brings its own.
 	Meter Meter
 	// Virtual says that Extra and Meter are those of a virtual GPU. Results are then
@@ -59,7 +61,7 @@ func (c Config) Validate() error {
 	if len(c.Command) == 0 {
 		errs = append(errs, errors.New("no runner command"))
 	}
-	if len(c.Commands) > 0 && c.WorkDir == "" {
+	if (len(c.Commands) > 0 || c.FollowJobs != nil) && c.WorkDir == "" {
 		errs = append(errs, errors.New("commands, and no work folder"))
 	}
 	if c.Sandbox != nil && c.WorkDir == "" {

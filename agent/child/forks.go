@@ -57,7 +57,7 @@ func (p *Prober) findStart(task proto.Task) (start *forking.Start, freshBecause 
 	if !isServed || task.SpotCheck || p.imported.Load() == nil {
 		return nil, ""
 	}
-	python, isPlain := forking.ParsePython(p.cfg.Commands[cell.Workload.Name].Words.For(cell))
+	python, isPlain := forking.ParsePython(p.jobs.Commands[cell.Workload.Name].Words.For(cell))
 	if isCommand && !isPlain {
 		return nil, "its command is not plain Python"
 	}

@@ -43,17 +43,20 @@ func (c Config) variable(name string) string {
 	return ""
 }
 
-// placeOf returns where a workload lives. Its search path is nil until a runner has started.
-func (p *Prober) placeOf(w proto.Workload) jobwatch.Place {
+// placeOf returns where a workload of the present task lives.
+func (p *Prober) placeOf(w proto.Workload) jobwatch.Place { return p.placeAmong(p.jobs, w) }
+
+// placeAmong returns where a workload lives. Its search path is nil until a runner has started.
+func (p *Prober) placeAmong(jobs JobConfig, w proto.Workload) jobwatch.Place {
 	place := jobwatch.Place{Folder: p.cfg.variable("OOMFLEET_WORKLOADS"), Home: p.cfg.variable("HOME")}
 	if _, isCommand := w.Command(); isCommand {
-		place.Folder = p.cfg.Commands[w.Name].Dir
+		place.Folder = jobs.Commands[w.Name].Dir
 	}
 	if place.Folder != "" {
 		place.Folder, _ = filepath.Abs(place.Folder) // it fails only if the agent's own folder is gone
 	}
-	place.Watch = p.cfg.Files[w.Name].Watch
-	place.Ignore = p.cfg.Files[w.Name].Ignore
+	place.Watch = jobs.Files[w.Name].Watch
+	place.Ignore = jobs.Files[w.Name].Ignore
 	if imported := p.imported.Load(); imported != nil {
 		place.SearchPath = imported.SearchPath
 	}
@@ -116,7 +119,7 @@ func (p *Prober) addManifest(seen *observed, cell proto.Cell, journal jobwatch.J
 	run.Withheld = slices.Sorted(maps.Keys(withheld))
 	_, isCommand := cell.Workload.Command()
 	if isCommand {
-		run.Words = p.cfg.Commands[cell.Workload.Name].Words.For(cell)
+		run.Words = p.jobs.Commands[cell.Workload.Name].Words.For(cell)
 		if program, err := exec.LookPath(run.Words[0]); err == nil && !cell.Workload.UsesAgentsTorch() {
 			run.Words = append(run.Words, program) // it may be a script on the PATH
 		}
@@ -159,8 +162,9 @@ func (p *Prober) addManifest(seen *observed, cell proto.Cell, journal jobwatch.J
 // ReadParts returns the present values of a workload's files and packages, or false if the agent does not have that
 // workload. It may be called during a run.
 func (p *Prober) ReadParts(w proto.Workload, parts []proto.Part) (proto.Parts, bool) {
-	place := p.placeOf(w)
-	if !p.hasWorkload(w, place.Folder) {
+	jobs := p.latestJobs()
+	place := p.placeAmong(jobs, w)
+	if !jobs.hasWorkload(w, place.Folder) {
 		return nil, false
 	}
 	return p.files.Values(place, parts), true
@@ -168,15 +172,15 @@ func (p *Prober) ReadParts(w proto.Workload, parts []proto.Part) (proto.Parts, b
 
 // ConfiguredParts returns the parts that Config.Files adds to a workload.
 func (p *Prober) ConfiguredParts(w proto.Workload) (parts []proto.Part) {
-	for _, pattern := range p.cfg.Files[w.Name].Watch {
+	for _, pattern := range p.latestJobs().Files[w.Name].Watch {
 		parts = append(parts, proto.NewPart(proto.PartFiles, pattern))
 	}
 	return parts
 }
 
-func (p *Prober) hasWorkload(w proto.Workload, folder string) bool {
+func (c JobConfig) hasWorkload(w proto.Workload, folder string) bool {
 	if text, isCommand := w.Command(); isCommand {
-		command, known := p.cfg.Commands[w.Name]
+		command, known := c.Commands[w.Name]
 		return known && command.Words.String() == text
 	}
 	return !w.IsFunction() || folder != ""

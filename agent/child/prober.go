@@ -34,6 +34,8 @@ type Prober struct {
 	// busy holds the right to use what follows; capacity 1.
 	busy chan struct{}
 	tree *tree
+	// jobs stay the same during a task.
+	jobs JobConfig
 	// stuck is a killed tree that did not go away: nothing is started beside it.
 	stuck    *tree
 	identity probe.Identity
@@ -112,6 +114,7 @@ func (p *Prober) Describe(ctx context.Context) (probe.Description, error) {
 		return probe.Description{}, err
 	}
 	defer p.release()
+	p.takeUpJobs()
 	p.tidyScratch("", nil)
 	p.removeAbandonedSandboxes()
 	p.read = false
@@ -132,8 +135,8 @@ func (p *Prober) describe() (probe.Description, error) {
 			Transformers: hello.Transformers, Python: hello.Python},
 		Card:      proto.Card{UUID: id.UUID, Total: id.Total},
 		Simulated: hello.Simulated || p.cfg.Virtual,
-		Commands:  p.cfg.commandTexts(),
 	}
+	d.Commands, d.CommandsRefused = p.ListCommands()
 	d.WatchesJobs = p.imported.Load() != nil
 	for _, name := range hello.QuotaKinds {
 		kind, err := proto.ParseQuotaKind(name)

@@ -37,6 +37,7 @@ func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error)
 		return observed{}, err
 	}
 	defer p.release()
+	p.takeUpJobs()
 	p.forgetIfEdited(task.Cell.Workload)
 	runsBefore := p.runs
 	seen, err := p.runForkedOrFresh(ctx, task)

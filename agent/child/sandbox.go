@@ -32,6 +32,8 @@ type Sandbox struct {
 	Launch, Inspect []string
 	// Shared are further folders in which a job's writes must be real.
 	Shared []string
+	// MayBeUnused says that the agent has no such jobs yet, so it may start on a machine that allows no sandbox.
+	MayBeUnused bool
 }
 
 // ServeLeftovers is the whole of a hidden subcommand, which tells from inside a sandbox what a run has left there.
@@ -55,7 +57,7 @@ func (p *Prober) newSandbox() (*sandbox.Kept, error) {
 
 // checkSandbox fails if jobs need a sandbox, and this machine allows none.
 func (p *Prober) checkSandbox() error {
-	if p.cfg.Sandbox == nil {
+	if p.cfg.Sandbox == nil || p.cfg.Sandbox.MayBeUnused {
 		return nil
 	}
 	kept, err := p.newSandbox()

@@ -27,8 +27,10 @@ type Description struct {
 	Simulated bool
 	// QuotaKinds are the kinds of quota that the prober can enforce.
 	QuotaKinds []proto.QuotaKind
-	// Commands are the texts of the commands that it may run, by name; they never change.
-	Commands map[string]string
+	// Commands are the texts of the commands that it may run, by name. They and CommandsRefused are as in
+	// proto.AgentInfo, and may change without a change of the stack.
+	Commands        map[string]string
+	CommandsRefused string
 	// WatchesJobs says that its runs have a manifest.
 	WatchesJobs bool
 }

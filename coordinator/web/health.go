@@ -176,6 +176,7 @@ func headline(kind health.Kind) string {
 		health.GPUsUnreported:      "Not reported since the restore: #",
 		health.AgentsOffline:       "Stopped without a drain: #",
 		health.TokensDiffer:        "Their token files differ",
+		health.CommandsRefused:     "With a broken configuration: #",
 		health.TokensRefused:       "Token files that cannot be read: #",
 	}[kind], "Findings of the kind "+string(kind)+": #") // a newer coordinator may know more kinds
 }

@@ -172,6 +172,13 @@ groups:
         annotations:
           summary: Several agents have one id, so their GPUs are taken for one
           do: fleetctl cluster status names their hosts; stop all but one agent for each GPU
+      - alert: OOMFleetCommandsRefused
+        expr: max(oomfleet_findings{kind="commands_refused"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Agents cannot use their changed configuration, so they keep their previous commands
+          do: correct it before the next restart; fleetctl cluster status says what is wrong
       - alert: OOMFleetGPUsDiffer
         expr: max(oomfleet_findings{kind="gpus_differ"}) > 0
         for: 5m

@@ -35,6 +35,18 @@ func (c *Commands) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
+// MarshalYAML writes a command in two parts as users do.
+func (c Commands) MarshalYAML() (any, error) {
+	written := map[string]any{}
+	for name, words := range c {
+		written[name] = words
+		if parts := commandline.SplitParts(words); len(parts.Sweep) > 0 {
+			written[name] = map[string][]string{"run": parts.Job, "sweep": parts.Sweep}
+		}
+	}
+	return written, nil
+}
+
 // Add checks a command and adds it.
 func (c Commands) Add(name string, words proto.Command) error {
 	if c[name] != nil {

@@ -175,7 +175,7 @@ type Cluster struct {
 
 // Read reads and checks a file.
 func Read(path string) (*Fleet, error) {
-	text, err := readSmall(path)
+	text, err := ReadText(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the fleet's configuration: %w: name the file with --config", err)
 	}

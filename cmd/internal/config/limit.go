@@ -9,8 +9,8 @@ import (
 // maxFile is more than any configuration has.
 const maxFile = 4 << 20
 
-// readSmall reads a file, and stops early in a large one that was named by mistake.
-func readSmall(path string) ([]byte, error) {
+// ReadText reads a file, and stops early in a large one that was named by mistake.
+func ReadText(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

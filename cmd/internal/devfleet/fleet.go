@@ -191,6 +191,9 @@ func (f *Fleet) startAll(ctx context.Context) error {
 	f.conf = config.Fleet{APIVersion: config.APIVersion, Queue: config.Queue{URL: queueURL, Lease: f.cfg.Lease},
 		Traces: traces, Simulated: f.simulated()}
 	f.guardConfig()
+	if err := f.keepJobs(); err != nil {
+		return err
+	}
 	if err := f.placeCoordinators(); err != nil {
 		return err
 	}

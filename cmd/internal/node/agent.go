@@ -56,6 +56,9 @@ type AgentOptions struct {
 
 	Child bool
 	Ready func(address string) // if not nil, called when an agent can take work
+
+	// followJobs is child.Config.FollowJobs. RunAgent sets it.
+	followJobs func() child.JobConfig
 }
 
 // makeWorkDir creates the work folder, by default in the user's cache.
@@ -92,6 +95,11 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	if err != nil {
 		return err
 	}
+	jobs, err := newJobsFile(fleet, f, a.Events)
+	if err != nil {
+		return err
+	}
+	f.followJobs = jobs.Current
 	listener, err := net.Listen("tcp", f.MetricsAddr)
 	if err != nil {
 		return fmt.Errorf("listen for /metrics: %w: name another address with --metrics-addr", err)
@@ -120,6 +128,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 			return run(ctx)
 		},
 		certificates.Run,
+		jobs.Run,
 		func(ctx context.Context) error { return ServeHTTP(ctx, listener, MetricsHandler(metrics)) },
 	)
 }
@@ -221,7 +230,7 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 		return child.Config{}, nil, fmt.Errorf("find the fleetctl executable: %w", err)
 	}
 	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ(), Log: log,
-		WorkDir: f.WorkDir, Shared: f.OnlyWhenIdle, Files: agentFiles(fleet, f, log)}
+		WorkDir: f.WorkDir, Shared: f.OnlyWhenIdle, FollowJobs: f.followJobs}
 	if f.Virtual.Name != "" {
 		remove, err := useVirtualGPU(ctx, &cfg, f)
 		return cfg, remove, err
@@ -246,9 +255,6 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 			cfg.Meter = sim.Meter{Config: card, Neighbour: f.SimNeighbour}
 		}
 		return cfg, func() {}, nil
-	}
-	if cfg.Commands, err = agentCommands(fleet, f); err != nil {
-		return cfg, nil, err
 	}
 	card, id, err := gpu.Open(f.Card)
 	if err != nil {

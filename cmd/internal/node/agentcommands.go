@@ -34,20 +34,34 @@ func ParseCommands(values []string) (config.Commands, error) {
 	return commands, nil
 }
 
-// agentCommands are the commands of the configuration, which run in its folder, and
-// over them those of --command, which run in this one.
+// agentCommands are the commands of the configuration, which run in its folder, and over them those of --command,
+// which run in this one. So do all commands of `dev`, whose configuration lies among its data.
 func agentCommands(fleet *config.Fleet, f AgentOptions) (map[string]child.Command, error) {
+	if f.Sim {
+		return nil, nil
+	}
+
+	// What a job saves on a virtual GPU is rubbish. So without a sandbox, none of a shared configuration may run there.
+	configured := fleet.Commands
+	if f.NoSandbox && !f.Child {
+		configured = nil
+	}
 	flagged, err := ParseCommands(f.Commands)
-	if err != nil || len(flagged)+len(fleet.Commands) == 0 {
+	if err != nil || len(flagged)+len(configured) == 0 {
 		return nil, err
 	}
+
 	here, errHere := os.Getwd()
 	beside, errBeside := filepath.Abs(filepath.Dir(f.Config))
 	if err := cmp.Or(errHere, errBeside); err != nil {
 		return nil, fmt.Errorf("find the folder that commands run in: %w", err)
 	}
+	if f.Child {
+		beside = here
+	}
+
 	commands := map[string]child.Command{}
-	for name, words := range fleet.Commands {
+	for name, words := range configured {
 		commands[name] = child.Command{Words: words, Dir: beside}
 	}
 	for name, words := range flagged {
@@ -57,17 +71,21 @@ func agentCommands(fleet *config.Fleet, f AgentOptions) (map[string]child.Comman
 }
 
 // agentFiles returns what the configuration says of each workload's files, with "conf/" and "./a" in their plain form.
-func agentFiles(fleet *config.Fleet, f AgentOptions, log *slog.Logger) map[string]child.Files {
+func agentFiles(fleet *config.Fleet) map[string]child.Files {
 	files := map[string]child.Files{}
-	flagged, _ := ParseCommands(f.Commands) // agentCommands reports the error
 	for workload, named := range fleet.Files {
-		if proto.CheckCommandName(workload) == nil && fleet.Commands[workload] == nil && flagged[workload] == nil {
-			log.Warn("the configuration has files for a command that this agent lacks", "workload", workload)
-		}
 		files[workload] = child.Files{
 			Watch:  lists.Map(named.Watch, filepath.Clean),
 			Ignore: lists.Map(named.Ignore, filepath.Clean),
 		}
 	}
 	return files
+}
+
+func warnOfUnusedFiles(jobs child.JobConfig, log *slog.Logger) {
+	for workload := range jobs.Files {
+		if _, hasCommand := jobs.Commands[workload]; !hasCommand && proto.CheckCommandName(workload) == nil {
+			log.Warn("the configuration has files for a command that this agent lacks", "workload", workload)
+		}
+	}
 }

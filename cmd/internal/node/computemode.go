@@ -18,6 +18,7 @@ func proberDeps(prober *child.Prober, cfg child.Config) agent.Deps {
 	checked := modeCheckedProber{Prober: prober, onlyWhenIdle: cfg.Shared}
 	checked.card, _ = cfg.Meter.(*gpu.Card)
 	deps := agent.Deps{Prober: checked, Baseline: prober, HearComparison: prober.HearComparison}
+	deps.ListCommands = prober.ListCommands
 	if cfg.Shared {
 		deps.Neighbours = checked
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 )
@@ -38,11 +37,6 @@ func FindVirtualCard(name, option string, wanted bool) (virtualgpu.Card, error) 
 // useVirtualGPU completes cfg for the Python runner on a virtual card of the agent's own.
 // The function that it returns removes the card.
 func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remove func(), err error) {
-	// A command's results are rubbish here. So only those run that were
-	// named for this agent, and none of the fleet's configuration.
-	if cfg.Commands, err = agentCommands(&config.Fleet{}, f); err != nil {
-		return nil, err
-	}
 	if cfg.Command, err = child.PythonCommand(f.Python, f.WorkDir); err != nil {
 		return nil, err
 	}
@@ -61,9 +55,9 @@ func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remo
 	cfg.Extra = append(gpu.Environ(own), "CUDA_VISIBLE_DEVICES=0")
 	cfg.Meter = &virtualMeter{gpu: gpu, card: f.Virtual, uuid: virtualUUID(f.WorkDir), log: cfg.Log}
 	cfg.Virtual = true
-	hasUsersJobs := len(cfg.Commands) > 0 || f.PythonPath != ""
-	if hasUsersJobs && !f.NoSandbox {
+	if !f.NoSandbox {
 		useSandbox(cfg, folder, gpu.Cache())
+		cfg.Sandbox.MayBeUnused = len(f.Commands) == 0 && f.PythonPath == ""
 	}
 	return remove, nil
 }

@@ -21,6 +21,7 @@ func Agents(agents []proto.AgentInfo) []Finding {
 	return slices.Concat(
 		reportVanished(lists.Keep(others, hasVanished)),
 		reportQuarantined(others),
+		reportRefusedCommands(others),
 		reportDiffering(lists.Keep(others, differs)),
 		reportSwapped(GPUsDiffer, "odd", lists.Keep(swapped, differs)),
 		reportSwapped(AgentsMissing, "vanished", lists.Keep(swappedAndGood, hasVanished)),
@@ -112,6 +113,19 @@ func reportQuarantined(agents []proto.AgentInfo) []Finding {
 	quarantined := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.State == proto.AgentQuarantined })
 	return lists.Map(statustext.GroupAgents(quarantined), func(g statustext.Group) Finding {
 		return New(AgentsQuarantined, g.Key, g.Summary(), g.Advice()).Because(g.Detail()).Of(len(g.Agents))
+	})
+}
+
+// reportRefusedCommands has a finding for each error for which running agents have kept their previous commands.
+func reportRefusedCommands(agents []proto.AgentInfo) []Finding {
+	refusing := lists.Keep(agents, func(a proto.AgentInfo) bool {
+		return a.CommandsRefused != "" && a.State != proto.AgentOffline
+	})
+	refusalOf := func(a proto.AgentInfo) string { return a.CommandsRefused }
+	return lists.Map(lists.Group(refusing, refusalOf), func(same []proto.AgentInfo) Finding {
+		hosts := statustext.ListHosts(same)
+		message := "the configuration on " + hosts + " is broken, so the previous commands are in use"
+		return New(CommandsRefused, string(same[0].ID), message, "correct it").Quoting(refusalOf(same[0])).Of(len(same))
 	})
 }
 

@@ -60,6 +60,7 @@ const (
 	AgentsOffline       Kind = "agents_offline"
 	TokensDiffer        Kind = "tokens_differ"
 	TokensRefused       Kind = "tokens_refused"
+	CommandsRefused     Kind = "commands_refused"
 	TaskPanicked        Kind = "task_panicked"
 	GPUsUnreported      Kind = "gpus_unreported"
 )
@@ -126,6 +127,7 @@ func kinds() []kindInfo {
 		{AgentsOffline, PartAgents, Warning},
 		{AgentsQuarantined, PartAgents, Warning},
 		{AgentsShareID, PartAgents, Warning},
+		{CommandsRefused, PartAgents, Warning},
 		{GPUsDiffer, PartAgents, Warning},
 		{CardsFull, PartAgents, Warning},
 		{TasksStalled, PartSweeps, Warning},

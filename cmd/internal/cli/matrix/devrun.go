@@ -109,6 +109,9 @@ func (a *app) tellPage(fleet *devfleet.Fleet, cfg devfleet.Config) {
 	}
 	fmt.Fprintf(a.Err, "look at it in a browser: %s/\n", address)
 	fmt.Fprintf(a.Err, "or pull its formulas in another terminal: %s\n", jobspec.QuoteCommand(pull...))
+	if cfg.Agent != devfleet.AgentSim {
+		fmt.Fprintf(a.Err, "to add a job while it runs, put it under commands in %s\n", cli.OneLine(fleet.ConfigFile()))
+	}
 	fmt.Fprintln(a.Err, "end it with Ctrl-C")
 }
 

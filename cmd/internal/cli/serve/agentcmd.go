@@ -25,12 +25,14 @@ The process ends when no agent is left: with 0 if all were drained, and otherwis
 A matrix can also run your own commands. Those in the configuration file run in that
 file's folder; those given with --command run in the current folder. In both, "python"
 means --python. Commands inherit few environment variables: to set more, start the
-command with env NAME=VALUE.
+command with env NAME=VALUE. The agent takes up a change of commands or files in the
+configuration within seconds. If the file is broken, it keeps the previous ones.
 
 With --virtual --gpu NAME it needs no GPU, but a C compiler and a CUDA build of torch.
 Jobs allocate as on that card and compute nothing. Results are marked simulated and have
-no timings. It runs only the commands of --command. What they save is rubbish, so they run in
-a sandbox without network, as do workload functions: later runs see it, but your files stay.
+no timings. What commands and workload functions save is rubbish, so they run in a sandbox
+without network: later runs see it, but your files stay. With --no-sandbox it runs only the
+commands of --command.
 
 With --only-when-idle it shares the GPU. When another process appears, the agent ends its
 run and frees its memory within 2 s, and the task goes back without costing an attempt.

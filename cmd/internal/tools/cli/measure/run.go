@@ -47,7 +47,7 @@ script; they do not change it. If the GPU has too little memory free now, it war
 --strict it exits with 2.
 
 Nor does it start a swept command with larger sizes than you asked about. If the job's memory
-rises with each step, as in text generation, it starts only the command that was swept.
+rises with each step, as in text generation, it starts only the command that the agents have.
 
 If PyTorch was refused memory, the job's last line says why. Under a cap from a fleet,
 each process that used a GPU also reports its peak and outcome there as it ends, which
