@@ -36,7 +36,7 @@ type Config struct {
 	WorkDir  string
 	// Files has, by a workload's name, the files that are watched or ignored beyond the usual rules.
 	Files map[string]Files
-	// FollowJobs, if not nil, takes the place of Commands and Files. It is called from any goroutine, and must not block.
+	// FollowJobs, if not nil, takes the place of Commands and Files. Any goroutine calls it, and it must not block.
 	FollowJobs func() JobConfig
 	// Meter reads the card; nil for a simulated runner, which brings its own.
 	Meter Meter

@@ -47,6 +47,9 @@ func TestStepsAreFoundOnRealTorch(t *testing.T) {
 		if !slices.Equal(shortfalls, want.shortfalls) || steps.Rises != want.rises {
 			t.Errorf("%s has the shortfalls %+v, with the steps %+v", name, shortfalls, steps)
 		}
+		if hasRisingLoop := len(steps.Loops) > 0; hasRisingLoop != want.rises {
+			t.Errorf("%s has the loops %+v", name, steps.Loops)
+		}
 	}
 }
 

@@ -1,18 +1,21 @@
 package config
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-func TestCommands(t *testing.T) {
-	const head = `apiVersion: oomfleet/v1
+const commandsHead = `apiVersion: oomfleet/v1
 queue: {url: "nats://127.0.0.1:4222"}
 traces: {dir: /traces}
 coordinators: [{id: a, raft: "127.0.0.1:7401", api: "http://127.0.0.1:7400", data_dir: /data}]
 commands:
   `
-	f, err := Parse([]byte(head + `fold: [python, fold.py, "{seq_len}", 1e-4, 010, null, "out=${name}", '{"a": 1}']`))
+
+func TestCommands(t *testing.T) {
+	const fold = `fold: [python, fold.py, "{seq_len}", 1e-4, 010, null, "out=${name}", '{"a": 1}']`
+	f, err := Parse([]byte(commandsHead + fold))
 	if want := `python fold.py {seq_len} 1e-4 010 null 'out=${name}' '{"a": 1}'`; err != nil || f.Commands["fold"].String() != want {
 		t.Fatalf("%+v, %v", f, err)
 	}
@@ -30,7 +33,37 @@ commands:
 		"fold: [python]\n  fold: [perl]": "duplicate name",
 		"- python":                       "must map names to commands",
 	} {
-		if _, err := Parse([]byte(head + text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Parse([]byte(commandsHead + text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestACommandInTwoParts(t *testing.T) {
+	f, err := Parse([]byte(commandsHead + `fold: {sweep: [--limit, 010], run: [python, fold.py, "{seq_len}"]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "fleet.yaml")
+	if err := f.Write(file); err != nil {
+		t.Fatal(err)
+	}
+	f, err = Read(file)
+	if err != nil || f.Commands["fold"].String() != "python fold.py {seq_len} sweep: --limit 010" {
+		t.Fatalf("%+v, %v", f, err)
+	}
+
+	for text, want := range map[string]string{
+		"fold: {run: [python]}":                       "needs both run",
+		"fold: {sweep: [--quick]}":                    "needs both run",
+		"fold: {run: [], sweep: [--quick]}":           "names no program",
+		"fold: {run: [python], sweep: []}":            "would run the real job",
+		"fold: {run: [python], swep: [--quick]}":      `unknown key "swep"`,
+		"fold: {run: [python], sweep: --quick}":       "commands.fold: sweep: commands do not run in a shell",
+		"fold: {run: [python], sweep: [--limit 2]}":   "put commas between",
+		"fold: {run: [python a.py], sweep: [--fast]}": "put commas between",
+	} {
+		if _, err := Parse([]byte(commandsHead + text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}

@@ -44,3 +44,20 @@ func TestARealRunGetsAFolderThatStaysInThePlaceOfScratch(t *testing.T) {
 		t.Errorf("with a parameter of that name: got %s", got)
 	}
 }
+
+func TestTheLineToPasteIsTheRealJob(t *testing.T) {
+	var r answer.Recommendation
+	const text = "python train.py {seq_len} --out model sweep: --max-steps 5 --out {scratch}"
+	r.Subject = answer.Subject{Workload: "train", Params: map[string]string{proto.ParamCommand: text}}
+	r.SeqLen = 256
+	r.AllocatorCap = 100 * proto.MiB
+	const want = "fleetctl run --cap 100MiB -- python train.py 256 --out model"
+	if got := PrepareRun(r) + RunCommand(r) + RemarkOnRun(r); got != want {
+		t.Errorf("got %s", got)
+	}
+
+	r.Params[proto.ParamCommand] = "python train.py {seq_len} --max-steps 5"
+	if RemarkOnRun(r) == "" {
+		t.Error("nothing says that a command in one part is the swept one")
+	}
+}

@@ -28,6 +28,10 @@ func CheckParts(words []string) error {
 	if slices.Contains(p.Sweep, SweepMarker) {
 		return fmt.Errorf("it has %s twice: put all arguments for a sweep after one", SweepMarker)
 	}
+	if len(p.Sweep) == 1 && strings.Contains(p.Sweep[0], " ") {
+		return errors.New("its sweep part is one word with spaces, and no shell splits it: " +
+			"put commas between the arguments")
+	}
 	compared := p.Compare()
 	if len(compared.Added)+len(compared.Changed) == 0 {
 		return errors.New("its arguments for a sweep change nothing, so a sweep would run the real job: " +

@@ -82,7 +82,9 @@ func newShortening(cell proto.Cell, loops []proto.Loop) shortening {
 		ownValues = append(ownValues, lists.Keep(kept.Values, func(value string) bool { return value != "{batch}" })...)
 	}
 	s.ownNumbers = readNumbers(ownValues, cell)
-	isOwnPlaceholder := func(value string) bool { return strings.HasPrefix(value, "{") && slices.Contains(ownValues, value) }
+	isOwnPlaceholder := func(value string) bool {
+		return strings.HasPrefix(value, "{") && slices.Contains(ownValues, value)
+	}
 
 	// One loop accounts for only one argument, so that --limit 4 does not also account for --max-new-tokens 4.
 	steady := lists.Keep(loops, func(l proto.Loop) bool { return !l.Rises })

@@ -60,3 +60,11 @@ func TestAgentThatStaysStoppedIsAFinding(t *testing.T) {
 		"new driver or firmware there; start each again, or run fleetctl agents forget n8")
 	expect(t, health.Limits{MaxAgentAbsence: -time.Second}.StoppedAgents(agents, now), "")
 }
+
+func TestAgentsWithABrokenConfigurationAreAFinding(t *testing.T) {
+	agent := proto.AgentInfo{Host: "n8", State: proto.AgentIdle, CommandsRefused: `unknown key "comands"`}
+	expect(t, health.Agents([]proto.AgentInfo{agent, agent}), `n8 is broken, so the previous commands are in use`)
+	expect(t, health.Agents([]proto.AgentInfo{agent}), `unknown key "comands"`)
+	agent.State = proto.AgentOffline
+	expect(t, health.Agents([]proto.AgentInfo{agent}), "")
+}

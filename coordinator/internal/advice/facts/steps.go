@@ -27,7 +27,7 @@ func (f *Fact) readStepTraits() (t stepTraits) {
 		t.rises = t.rises || steps.Rises
 		t.writesSamples = t.writesSamples || reach.WritesSamples(steps)
 		t.isUneven = t.isUneven || steps.AreUneven()
-		t.hiddenGrowth = cmp.Or(t.hiddenGrowth, reach.FindHiddenGrowth(f.Cell, steps))
+		t.hiddenGrowth = cmp.Or(t.hiddenGrowth, reach.FindHiddenGrowth(*f.Cell, steps))
 	}
 	t.lacksSteps = f.record.FindRecordingWithoutSteps() != nil
 	return t
@@ -61,7 +61,7 @@ func (t *Table) WritesSamples() bool {
 func (t *Table) HiddenGrowth() (_ reach.HiddenGrowth, isFound bool) {
 	hasHiddenGrowth := func(t *Traits) bool { return t.hiddenGrowth.Argument != "" }
 	if f := t.Cells.Find(Filter{Domain: Everywhere(), Test: hasHiddenGrowth}); f != nil {
-		return f.hiddenGrowth, true
+		return f.Traits.hiddenGrowth, true
 	}
 	return reach.HiddenGrowth{}, false
 }

@@ -38,6 +38,8 @@ type GPU struct {
 	Model string
 	// host replaces the name that is made of its id.
 	host string
+	// command is the text of its Command, if it has that.
+	command string
 	// A deaf agent hears no orders.
 	Offline, deaf, crashes bool
 	// An agent without a baseline is one of release 0.6.0.
@@ -68,6 +70,9 @@ func (g *GPU) Info() proto.AgentInfo {
 		QuotaKinds: proto.QuotaKinds(), Card: proto.Card{UUID: string(g.ID), Total: g.Total()},
 		Stack: proto.Stack{GPU: cmp.Or(g.Model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA,
 			Torch: g.Torch(), Transformers: sim.Transformers}}
+	if g.command != "" {
+		info.Commands = map[string]string{Command: g.command}
+	}
 	return g.Job.announce(info)
 }
 
@@ -135,7 +140,7 @@ func (r *Rig) run(g *GPU, task proto.Task) proto.Result {
 		result.Outcome, result.Why = proto.OutcomeCrash, "segmentation fault"
 		return result
 	}
-	if c.Workload.Name == Workload {
+	if c.Workload.Name == Workload || c.Workload.Name == Command {
 		return r.runToy(g, task, result)
 	}
 	c.Workload.Params = g.Job.paramsFor(c)

@@ -197,6 +197,11 @@ var reasonCases = map[warning.Code]struct {
 		reachUpTo(c.Rig, 10)
 		c.sweepUsual()
 	}},
+	warning.HidesGrowth: {InBoth, func(c *reasonCase) {
+		writeTokens(c.Rig)
+		c.SweepCommand("python job.py {seq_len} sweep: --tokens 12", usualMatrix.Axes)
+		c.query.Set("workload", Command)
+	}},
 	warning.RisesWithSteps: {InBoth, func(c *reasonCase) {
 		c.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Steps = &proto.Steps{Rises: true} }
 		c.sweepUsual()

@@ -64,3 +64,23 @@ func TestAJobThatWritesSamplesMayTrainForLongerButNotWriteMore(t *testing.T) {
 		}
 	}
 }
+
+func TestRunChecksACommandInTwoPartsAgainstTheRealJob(t *testing.T) {
+	var r answer.Recommendation
+	r.Workload = "gen"
+	r.Params = map[string]string{
+		proto.ParamCommand: "python gen.py {seq_len} --tokens 48 sweep: --limit 2 --output {scratch}/out",
+	}
+	r.SeqLen = 256
+	r = r.WithWarnings(warning.List{wording.RisesWithSteps(proto.Workload{})})
+	for arguments, want := range map[string]string{
+		"256 --tokens 48":  "",
+		"512 --tokens 48":  "--seq-len 512",
+		"256 --tokens 500": "--tokens 500 in place of --tokens 48",
+	} {
+		err := checkCommand(r, strings.Fields("python gen.py "+arguments), true)
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", arguments, err, want)
+		}
+	}
+}

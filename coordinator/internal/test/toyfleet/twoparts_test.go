@@ -1,0 +1,65 @@
+package toyfleet
+
+import (
+	"math"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/answers/warning"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func (r *Rig) askCommand(length int) answer.Recommendation {
+	r.T.Helper()
+	a := r.FullAdviser()
+	a.Now = r.Now
+	subject := answer.Subject{Workload: Command, Driver: sim.Driver}
+	found, err := a.Recommend(answer.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator})
+	r.Must(err)
+	return found
+}
+
+// writeTokens lets the toy job write 12 tokens for each of 2 prompts.
+func writeTokens(r *Rig) {
+	loops := []proto.Loop{{Steps: 12, Rises: true, WritesTokens: true}, {Steps: 2}}
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) {
+		result.Evidence.Steps = &proto.Steps{Rises: true, Loops: loops}
+	}
+}
+
+func TestArgumentsForASweepBringTheMarginForUnevenSteps(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) {
+		result.Evidence.Meters.Weights = new(r.Toy.Weights)
+	}
+	r.SweepCommand("python job.py {seq_len} --quick", "seq_len: [32, 48]")
+	without := r.askCommand(40).Quota
+
+	r.SweepCommand("python job.py {seq_len} sweep: --quick", "seq_len: [32, 48]")
+	got := r.askCommand(40)
+	want := without + (got.Boundary-r.Toy.Weights)/3
+	if math.Abs(float64(got.Quota-want)) > float64(proto.DefaultStep) || !got.WarningList().Trusted() {
+		t.Errorf("got %s with %q, want about %s in place of %s", got.Quota, got.Warnings(), want, without)
+	}
+}
+
+func TestASweepMayHaveFewerPromptsButNotFewerTokens(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	writeTokens(r)
+	id := r.SweepCommand("python job.py {seq_len} --tokens 500 sweep: --limit 2 --tokens 12", "seq_len: [32, 48]")
+	for _, length := range []int{32, 40} {
+		if got := r.askCommand(length); !got.WarningList().Doubts().Has(warning.HidesGrowth) {
+			t.Errorf("length %d has only %q", length, got.Warnings())
+		}
+	}
+	wantStanding(r, id, "--tokens 12")
+
+	id = r.SweepCommand("python job.py {seq_len} --tokens 12 sweep: --limit 2", "seq_len: [32, 48]")
+	if got := r.askCommand(40).WarningList(); !got.Trusted() || !got.Has(warning.RisesWithSteps) {
+		t.Errorf("with fewer prompts: %q", got.Messages())
+	}
+	wantStanding(r, id, "are trusted")
+}
