@@ -142,3 +142,14 @@ func TestAuditLeavesOutAnOriginThatIsIgnored(t *testing.T) {
 		t.Error(line)
 	}
 }
+
+func TestACredentialInAQuestionToMeasureIsNotLogged(t *testing.T) {
+	const value = "hf_0123456789abcdefghij"
+	c := newAuditedCluster(t)
+	c.send(c.keys.write, "POST", c.leader.URL+"/v1/quota?seq_len=64&env=HF_TOKEN%3D"+value, "")
+
+	c.newLine("path=/v1/quota")
+	if strings.Contains(c.log.String(), value) {
+		t.Errorf("the credential is in the log:\n%s", c.log)
+	}
+}
