@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobchange"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -28,12 +29,23 @@ func protectOtherTeams(view registry.View, r SubmitRequest, spec *matrix.Spec, e
 				"give your matrix another name, or add --yes to replace that policy", previous.ID, job))
 		}
 	}
-	if first, found := findEarlierVariant(view, r.Origin, expansion.Cells); found {
-		own := expansion.Cells[0].Workload
+	own := expansion.Cells[0].Workload
+	first, found := findEarlierVariant(view, r.Origin, expansion.Cells)
+	if found && differsBeyondLimits(view, r.Origin, spec, first, own) {
 		notify(fmt.Sprintf("%s was first swept with %.200s, and requests keep getting that unless they name %.200s",
 			first.Name, proto.EnvString(variant.Difference(first, own)),
 			proto.EnvString(variant.Difference(own, first))))
 	}
+}
+
+// differsBeyondLimits reports whether two variants differ in a parameter that is no upper limit, neither of a new matrix
+// nor of an earlier one. A request that names no value for an upper limit gets the largest, and not the first.
+func differsBeyondLimits(view registry.View, origin proto.Origin, spec *matrix.Spec, a, b proto.Workload) bool {
+	difference := facts.Reader{View: view}.UpperLimits(origin, a.Name).Omit(variant.Difference(a, b))
+	for _, limit := range spec.UpperLimits {
+		delete(difference, limit.Name)
+	}
+	return len(difference) > 0
 }
 
 // describeOtherJob names a job that a policy sweeps and that is not among these variants, or returns "".

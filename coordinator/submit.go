@@ -110,7 +110,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,
-		KeepVariation: r.Remeasure && !r.Again, Team: team, IgnoreEnv: spec.IgnoreEnv,
+		KeepVariation: r.Remeasure && !r.Again, Team: team, IgnoreEnv: spec.IgnoreEnv, UpperLimits: spec.UpperLimits,
 	}
 	if expansion.Rollout != nil {
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
@@ -210,7 +210,7 @@ func freeID(v registry.View, add registry.AddSweep, again bool) proto.MatrixID {
 		if again || s.Cancelled || r != nil && r.Ended {
 			return true
 		}
-		if rollout.WasAbandoned(v, s) || changesIgnoredVariables(v, s, add) {
+		if rollout.WasAbandoned(v, s) || changesClaims(v, s, add) {
 			return true
 		}
 		// On a fleet with one model, a policy for that model and one for all have the same cells.
@@ -223,14 +223,17 @@ func freeID(v registry.View, add registry.AddSweep, again bool) proto.MatrixID {
 	return id
 }
 
-// changesIgnoredVariables reports whether a submission's workload.ignore_env would be lost if a known sweep stood for
-// it.
-func changesIgnoredVariables(v registry.View, known *registry.Sweep, add registry.AddSweep) bool {
+// changesClaims reports whether a submission's workload.ignore_env or workload.upper_limits would be lost if a known
+// sweep stood for it.
+func changesClaims(v registry.View, known *registry.Sweep, add registry.AddSweep) bool {
 	if !known.IsByHand() {
 		return false
 	}
-	last := v.LastSubmitted(known.Origin, known.Name)
-	return !slices.Equal(known.IgnoreEnv, add.IgnoreEnv) || !slices.Equal(last.IgnoreEnv, add.IgnoreEnv)
+	differs := func(s *registry.Sweep) bool {
+		isSame := func(a, b proto.UpperLimit) bool { return a.Name == b.Name && slices.Equal(a.Tested, b.Tested) }
+		return !slices.Equal(s.IgnoreEnv, add.IgnoreEnv) || !slices.EqualFunc(s.UpperLimits, add.UpperLimits, isSame)
+	}
+	return differs(known) || differs(v.LastSubmitted(known.Origin, known.Name))
 }
 
 // Cancel stops a sweep and takes the tasks of cells that nobody else wants out

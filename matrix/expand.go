@@ -49,6 +49,7 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 		if cells = r.combine(spec); len(cells) == 0 {
 			r.fail(spec.axes.at, "no cell is left: the exclude rules match all of them")
 		}
+		cells = r.addLimitTests(spec, cells)
 	}
 	if len(r.problems) > 0 {
 		return nil, r.finish(append(r.problems, r.readings...))

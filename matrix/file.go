@@ -62,6 +62,8 @@ type FileWorkload struct {
 	Command string `json:"command,omitempty"`
 	// Variables that the job looks up and that have no effect on its memory. Its answers are trusted without them.
 	IgnoreEnv []string `json:"ignore_env,omitempty"`
+	// Parameters of which a smaller value never needs more memory, such as the number of new tokens.
+	UpperLimits []string `json:"upper_limits,omitempty"`
 }
 
 // FileESMFold is the parameters of the workload esmfold.

@@ -42,6 +42,8 @@ type Spec struct {
 	Workload proto.Workload
 	// IgnoreEnv are the variables that have no effect on the job's memory, sorted.
 	IgnoreEnv []string
+	// UpperLimits are the parameters that also answer for smaller values, sorted by name.
+	UpperLimits []proto.UpperLimit
 	// GPU is the target's model, or Installed. It is empty while the file has
 	// a problem that leaves it open.
 	GPU       string
@@ -69,6 +71,8 @@ type layout struct {
 	exclude []selection
 	include []selection
 	targets []target
+
+	limitTests limitTests
 }
 
 // NeedsInstalled reports whether cells of the spec depend on which agents are
@@ -139,6 +143,7 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	spec.exclude = r.rules(s, "exclude", spec.axes)
 	spec.include = r.rules(s, "include", spec.axes)
 	r.params(spec)
+	r.upperLimits(spec)
 	r.refuseSteeringVariables(spec)
 	r.target(s.value("target"), spec)
 	r.quota(s.value("quota"), spec)

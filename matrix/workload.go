@@ -48,6 +48,7 @@ func (r *reader) workload(n *yaml.Node, spec *Spec) proto.Workload {
 		return proto.Workload{}
 	}
 	spec.IgnoreEnv = r.ignoredVariables(s.value("ignore_env"))
+	spec.limitTests.at = s.value("upper_limits")
 	l := &spec.layout
 	w := r.program(s, l)
 	before := len(r.problems)

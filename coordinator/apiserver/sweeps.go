@@ -67,8 +67,14 @@ func (s *server) registerSweeps(h huma.API) {
 			}
 			report.RunCount = plan.CountRunsMade(&s.tally, view, sweep)
 			report.Missing = s.states.Lacking(view, sweep.ID, s.missing.all(view))
+			report.Missing = lists.Keep(report.Missing, func(m proto.MissingFormula) bool {
+				return !sweep.OnlyTestsLimit(m.Group.Workload)
+			})
 			adviser := quota.Adviser{View: view, Index: &s.subjects}
 			adviser.Remark(report.Cells)
+			report.Coefficients = lists.Keep(report.Coefficients, func(c proto.Coefficients) bool {
+				return !sweep.OnlyTestsLimit(c.Group.Workload)
+			})
 			report.Coefficients = servedFormulas(revision.Open(view, &s.subjects), report.Coefficients)
 			var panics []proto.Wait
 			if report.State == registry.SweepRunning || len(report.Missing) > 0 {

@@ -31,7 +31,7 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
 		Set: cmd.Set, Cells: ids, Submission: submission, Team: cmd.Team, Rollout: cmd.Rollout,
 		OpensOnlyChanges: cmd.OpensOnlyChanges, ComparesSizes: cmd.ComparesSizes, CatchUp: cmd.CatchUp,
-		IgnoreEnv: cmd.IgnoreEnv}
+		IgnoreEnv: cmd.IgnoreEnv, UpperLimits: cmd.UpperLimits}
 	if cmd.Remeasure {
 		before := m.v.Records
 		restarted := cmd.CatchUp.withoutShared(ids)

@@ -90,6 +90,8 @@ type AddSweep struct {
 	OpensOnlyChanges bool     `json:"opens_only_changes,omitempty"`
 	ComparesSizes    bool     `json:"compares_sizes,omitempty"`
 	IgnoreEnv        []string `json:"ignore_env,omitempty"`
+	// UpperLimits are those of the Sweep too.
+	UpperLimits []proto.UpperLimit `json:"upper_limits,omitempty"`
 	// SparesOtherTorch keeps Remeasure from restarting check runs that name another torch than the cells do, or none.
 	SparesOtherTorch bool `json:"spares_other_torch,omitempty"`
 }

@@ -37,6 +37,11 @@ var features = []feature{
 		name: "healing of unfinished cells", format: 15,
 		inCommand: func(c Command) bool { return c.Retract != nil && len(c.Retract.Unfinished) > 0 },
 	},
+	{
+		name: "upper limits", format: 15,
+		inCommand: hasUpperLimits,
+		inSweep:   func(s *Sweep) bool { return len(s.UpperLimits) > 0 },
+	},
 	{name: "packed cells", format: 15, request: requestPackedCells, inCommand: hasPackedCells, drop: unpackCells},
 	{
 		name: "sizes that are measured on request", format: 15,

@@ -48,6 +48,8 @@ type Sweep struct {
 	// IgnoreEnv is the matrix's list of variables without an effect on memory. The fleet's own sweeps have none; see
 	// View.FindIgnoring.
 	IgnoreEnv []string `json:"ignore_env,omitempty"`
+	// UpperLimits are those of the matrix. The fleet's own sweeps have none.
+	UpperLimits []proto.UpperLimit `json:"upper_limits,omitempty"`
 	// CatchUp is nil unless the fleet has chosen its cells, and Dismissed unless an operator has dismissed its matrix.
 	CatchUp   *CatchUp   `json:"catch_up,omitempty"`
 	Dismissed *Dismissal `json:"dismissed,omitempty"`

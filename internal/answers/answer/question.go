@@ -64,6 +64,8 @@ type Question struct {
 	Torch string
 	// ExactParams says that Params are all of a measured workload's, so that no other variant or version of it matches.
 	ExactParams bool
+	// SweptLimits, if set, are the values of the workload's upper limits whose results are to answer.
+	SweptLimits map[string]int
 }
 
 // Code tells programs why a question was refused.

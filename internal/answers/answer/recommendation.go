@@ -2,6 +2,7 @@ package answer
 
 import (
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
+	"github.com/oomfleet/oomfleet/internal/memory/variant"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -48,6 +49,9 @@ type Recommendation struct {
 	// SweptVariables names the variables that the workload was swept under, apart from the allocator's. The answer
 	// holds only if the job has those of them that are in Env, and none of the others.
 	SweptVariables []string `json:"swept_variables,omitempty"`
+	// UpperLimits names the parameters for which the answer also holds at any smaller value than Params has. Each has
+	// the value that was swept, which may be larger.
+	UpperLimits map[string]int `json:"upper_limits,omitempty"`
 	// SettingsUse is empty where the job is only assumed to leave the allocator's settings alone, as a built-in
 	// workload is.
 	SettingsUse proto.SettingsUse `json:"settings_use,omitempty"`
@@ -59,6 +63,14 @@ type Recommendation struct {
 	// NotCoveredGPUs lists the GPUs that the answer is for, but may be too low on.
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
 	Stamp
+}
+
+// SweptParams returns the parameters of the results that the answer comes from.
+func (r Recommendation) SweptParams() map[string]string {
+	if len(r.UpperLimits) == 0 {
+		return r.Params
+	}
+	return variant.WithValues(r.Params, r.UpperLimits)
 }
 
 // Asked describes the job that a recommendation is for, with any omitted GPU, driver and parameters filled in.
@@ -151,14 +163,16 @@ type Translation struct {
 	Recordings int `json:"recordings"`
 }
 
-// Rule is what a rule of thumb would set aside for the whole job, shown for comparison with the reserve.
+// Rule is what a rule of thumb would set aside, shown for comparison.
 type Rule struct {
 	Rule  string      `json:"rule"`
 	Asks  proto.Bytes `json:"asks_bytes"`
 	Basis string      `json:"basis"`
-	// Waste is how much more memory the rule of thumb asks for than the reserve. It is negative if it asks for less.
+	// Against is "cap" for a rule that counts only PyTorch's allocator, and "reserve" for one about the whole process.
+	Against string `json:"against,omitempty"`
+	// Waste is how much more memory the rule of thumb asks for than that amount. It is negative if it asks for less.
 	Waste proto.Bytes `json:"waste_bytes"`
-	// Verdict says whether the whole process would fit into what the rule of thumb asks for.
+	// Verdict says whether the job would fit into what the rule of thumb asks for.
 	Verdict Verdict `json:"verdict"`
 }
 

@@ -35,6 +35,8 @@ const (
 	Noisy            Code = "noisy"
 	UnusedSize       Code = "unused_size"
 	WithheldVariable Code = "withheld_variable"
+	SmallerNeedsMore Code = "smaller_needs_more"
+	ExactValueOnly   Code = "exact_value_only"
 
 	HighRun            Code = "high_run"
 	AtMost             Code = "at_most"
@@ -87,17 +89,19 @@ func Definitions() []Definition {
 		{UnusedSize, unchecked, "the length or the batch size has no effect on the job's allocations"},
 		{
 			FellShort, unchecked,
-			"in a recording of this size or one around it, the job's inputs did not reach the size, or it trained " +
-				"for too few steps",
+			"in a recording of this size or one around it, the job's inputs did not reach the size, it trained " +
+				"for too few steps, or it wrote fewer tokens than its upper limit",
 		},
 		{HidesGrowth, unchecked, "the arguments for a sweep may set the number of tokens, or shorten a loop that rises"},
 		{WithheldVariable, unchecked, "the job looks up a variable that its agent has and does not pass on"},
+		{SmallerNeedsMore, unchecked, "the answer is for a larger value of an upper limit, and a smaller needed more"},
 		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
 		{Noisy, note, "the job's memory differs from run to run, and the answer has a margin for that"},
 		{RisesWithSteps, note, "the job's memory rises with each step, so the answer holds only for its own command"},
 		{WritesSamples, note, "the job also generates, so the answer holds for more training but no more tokens"},
+		{ExactValueOnly, note, "a smaller value of an upper limit needed more, so the answer is only for this one"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
 		{OverCard, note, "the amount is more than the card has"},
 		{Simulated, note, "the results come from a simulated or virtual GPU"},

@@ -23,7 +23,8 @@ const DefaultName = "default"
 
 // OfSweep returns a comparison for each GPU model on which a finished sweep has several settings.
 func OfSweep(view registry.View, sweep *registry.Sweep) []proto.SettingsComparison {
-	return ofCells(lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return view.RecordOf(sweep, id) }))
+	records := lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return view.RecordOf(sweep, id) })
+	return ofCells(lists.Keep(records, func(r *registry.Record) bool { return !sweep.OnlyTestsLimit(r.Cell.Workload) }))
 }
 
 func ofCells(records []*registry.Record) (comparisons []proto.SettingsComparison) {

@@ -33,6 +33,7 @@ type Index struct {
 	eras    cover.Eras
 	entries map[workloadKey]map[variantKey]*entry
 	catalog catalog
+	limits  keptLimits
 	// drivers counts the entries that can answer, and created all that there have been.
 	drivers map[SweptDriver]int
 	created int

@@ -21,6 +21,8 @@ type Settings struct {
 	Torch string
 	// BorrowsNoCells says that the cells of other versions never stand in once Torch has results of its own.
 	BorrowsNoCells bool
+	// AskedLimits are the values that the question names for the job's upper limits. They may be below the table's.
+	AskedLimits map[string]int
 }
 
 // Knowledge is what is known of one job: a table as one question sees it. It is safe for concurrent use.
@@ -50,6 +52,8 @@ type Knowledge struct {
 	holes   func() []Hole
 	noise   func() proto.Bytes
 	models  func() []proto.Digest
+
+	limitChecks func() []LimitCheck
 }
 
 // Open returns a table for one question, with the runs of the job's spot checks.
@@ -80,6 +84,7 @@ func (r Reader) OpenOwn(t *Table, s Settings) *Knowledge {
 	k.holes = sync.OnceValue(k.findHoles)
 	k.noise = sync.OnceValue(k.findNoise)
 	k.models = sync.OnceValue(k.ListModelDigests)
+	k.limitChecks = sync.OnceValue(k.findLimitChecks)
 	return k
 }
 

@@ -67,10 +67,10 @@ func (t *Table) HiddenGrowth() (_ reach.HiddenGrowth, isFound bool) {
 }
 
 // MayHaveUnevenSteps reports whether the job's real runs may have steps of different sizes. They always may if its
-// sweep has arguments of its own. Otherwise all sweeps of its name count, since one that pads is usually made for a job
-// that does not.
+// sweep has arguments of its own, or if it may stop below an upper limit. Otherwise all sweeps of its name count, since
+// one that pads is usually made for a job that does not.
 func (k *Knowledge) MayHaveUnevenSteps() bool {
-	if k.Group.Workload.HasSweepArguments() {
+	if k.Group.Workload.HasSweepArguments() || len(k.LimitChecks()) > 0 {
 		return true
 	}
 	if !k.Cells.Overview().Any(func(t *Traits) bool { return t.hasSteps }) {

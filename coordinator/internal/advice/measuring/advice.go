@@ -26,7 +26,7 @@ type Adviser struct {
 func listCurable() []warning.Code {
 	return []warning.Code{
 		warning.Untested, warning.BeyondSweep, warning.Extrapolated, warning.Unreliable, warning.Missed,
-		warning.Draft, warning.StandIn, warning.NotCovered,
+		warning.Draft, warning.StandIn, warning.NotCovered, warning.SmallerNeedsMore,
 	}
 }
 

@@ -48,5 +48,5 @@ func ListHabitWarnings(known *facts.Knowledge) warning.List {
 	case known.WritesSamples():
 		warnings = warnings.With(wording.WritesSamples())
 	}
-	return warnings.With(describeAllocatorHabits(known)...)
+	return warnings.With(ListLimitWarnings(known)...).With(describeAllocatorHabits(known)...)
 }

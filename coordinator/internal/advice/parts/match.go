@@ -24,16 +24,20 @@ type Match struct {
 	NamesSeveralDrivers bool
 	// OtherVariants names the later variants of the workload that the question matches too, or is "".
 	OtherVariants string
+	// AskedLimits are the values that the question names for the workload's upper limits. The results may be for
+	// larger ones.
+	AskedLimits map[string]int
 }
 
 // Match finds the results for a question's workload, GPU and driver. No driver means all. If their cells are still
 // running, it returns their empty table, so that the caller can tell the user to wait. The error is a *answer.Refusal.
 func (f *Fleet) Match(q answer.Question) (Match, error) {
+	askedLimits := f.UpperLimits(q.Origin, q.Workload).Read(q.Params)
 	if !q.ExactParams {
-		q.Params = f.SpellAsSwept(q.Workload, q.Params)
+		q.Params = f.SpellAsSwept(q.Workload, f.RaiseLimits(q))
 	}
 	all := f.Tables(q.Origin, q.Workload)
-	m := Match{NamesSeveralDrivers: f.namesSeveralDrivers(q, all)}
+	m := Match{NamesSeveralDrivers: f.namesSeveralDrivers(q, all), AskedLimits: askedLimits}
 	named := cmp.Or(q.Driver, answer.AllDrivers) // a job that names no driver may land on any GPU
 	if m.NamesSeveralDrivers {
 		q.Driver = ""

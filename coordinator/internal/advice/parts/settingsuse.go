@@ -19,7 +19,7 @@ func (f *Fleet) FindSettingsUse(r answer.Recommendation) proto.SettingsUse {
 
 	drivers := append(lists.Map(r.Drivers, func(d answer.DriverQuota) string { return d.Driver }), r.Driver)
 	return facts.FindSettingsUse(lists.Keep(f.Tables(r.Origin, r.Workload), func(t *facts.Table) bool {
-		isSameJob := maps.Equal(t.Group.Workload.Params, r.Params)
+		isSameJob := maps.Equal(t.Group.Workload.Params, r.SweptParams())
 		return isSameJob && t.Group.GPU == r.GPU && slices.Contains(drivers, t.Group.Driver)
 	}))
 }

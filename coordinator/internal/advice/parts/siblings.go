@@ -17,8 +17,13 @@ import (
 // was first swept together with it. That one may need more, and may lack results only because it is too large or its
 // turn has not come. It returns nil if there is none.
 func (f *Fleet) RefuseSiblings(origin proto.Origin, chosen proto.Workload, asked map[string]string) error {
+	// The values of upper limits need not be named.
+	limits := f.UpperLimits(origin, chosen.Name)
+	chosen = limits.Strip(chosen)
+	asked = limits.Omit(asked)
+
 	matches := func(w proto.Workload) bool { return esmfold.HasParams(w, asked) }
-	isChosen := func(t *facts.Table) bool { return workloadOf(t).CompareVariants(chosen) == 0 }
+	isChosen := func(t *facts.Table) bool { return limits.Strip(workloadOf(t)).CompareVariants(chosen) == 0 }
 	tables := f.Tables(origin, chosen.Name)
 	if !slices.ContainsFunc(tables, func(t *facts.Table) bool { return matches(workloadOf(t)) && !isChosen(t) }) {
 		return nil
@@ -27,7 +32,7 @@ func (f *Fleet) RefuseSiblings(origin proto.Origin, chosen proto.Workload, asked
 	for _, t := range lists.Keep(tables, isChosen) {
 		first = min(first, f.FirstAsked(t))
 	}
-	siblings := lists.Keep(f.ListSweptAt(first), matches)
+	siblings := lists.Map(lists.Keep(f.ListSweptAt(first), matches), limits.Strip)
 	if variant.NamesAmong(siblings).SetsNone(chosen) {
 		return nil
 	}

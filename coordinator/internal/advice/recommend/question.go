@@ -59,7 +59,8 @@ func (s *Source) match(q answer.Question) (*openQuestion, error) {
 }
 
 func (oq *openQuestion) settings() facts.Settings {
-	return facts.Settings{Env: oq.question.Env, Kind: oq.question.Kind, Torch: oq.question.Torch}
+	q := oq.question
+	return facts.Settings{Env: q.Env, Kind: q.Kind, Torch: q.Torch, AskedLimits: oq.match.AskedLimits}
 }
 
 func (oq *openQuestion) openResults(situation parts.Situation) (*boundary.Finder, error) {
@@ -154,6 +155,7 @@ func (oq *openQuestion) complete(answers []parts.Answered[boundary.Finding]) bou
 		f = f.Warn(parts.DescribeVersions(oq.source.Fleet, answers), wording.Remark("%s", oq.match.OtherVariants))
 		f = f.Warn(oq.source.DescribeStopped(f.Origin, f.GPU, parts.Versions(oq.match.Drivers), f.Workload))
 		f = f.Warn(oq.source.DescribeUnreported(f.Origin, f.GPU))
+		f = oq.nameLimits(f)
 	}
 	if !oq.match.NamesSeveralDrivers && len(f.Drivers) == 1 && f.Drivers[0].CarriedFrom == "" {
 		f.Drivers = nil

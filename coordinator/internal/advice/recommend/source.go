@@ -40,6 +40,10 @@ type Source struct {
 
 // Recommend returns the quota for one run of a job. Every error is a *answer.Refusal.
 func (s *Source) Recommend(q answer.Question, o models.Options) (answer.Recommendation, error) {
+	return s.tryLimits(q, func(q answer.Question) (answer.Recommendation, error) { return s.recommendOne(q, o) })
+}
+
+func (s *Source) recommendOne(q answer.Question, o models.Options) (answer.Recommendation, error) {
 	oq, err := s.open(q)
 	if err != nil {
 		return answer.Recommendation{}, err
@@ -54,6 +58,14 @@ func findSingle(q *boundary.Query) (boundary.Finding, error) {
 // RecommendLoop returns the quota for a process that loads its model once and then works through many inputs. It uses
 // Job.Lengths and ignores SeqLen. Every error is a *answer.Refusal.
 func (s *Source) RecommendLoop(asked answer.Job, o models.Options) (answer.Recommendation, error) {
+	return s.tryLimits(asked.Question, func(q answer.Question) (answer.Recommendation, error) {
+		job := asked
+		job.Question = q
+		return s.recommendLoop(job, o)
+	})
+}
+
+func (s *Source) recommendLoop(asked answer.Job, o models.Options) (answer.Recommendation, error) {
 	inputs, err := stream.ReadInputs(asked)
 	if err != nil {
 		return answer.Recommendation{}, err

@@ -36,11 +36,14 @@ func (c condition) holds(item proto.Coefficients) bool {
 type Filter struct {
 	request    Request
 	conditions []condition
+	// askedLimits are the values that were asked for, where the request has the swept ones of its upper limits.
+	askedLimits map[string]int
 }
 
 // NewFilter returns the filter of a request. The book tells whether a version is a full or a shortened one.
 func NewFilter(book revision.Book, q Request) Filter {
-	q.Params = book.SpellAsSwept(q.Workload, q.Params)
+	params, askedLimits := raiseLimits(book, q)
+	q.Params = book.SpellAsSwept(q.Workload, params)
 	var wantEnv, wantChunk string
 	if q.Env != nil {
 		wantEnv = cmp.Or(proto.EnvString(q.Env), "none")
@@ -77,7 +80,8 @@ func NewFilter(book revision.Book, q Request) Filter {
 				return c.Group.Driver == q.Driver || (!exactDriver && q.selectsDriver(c.Group.Driver))
 			}},
 	}
-	return Filter{request: q, conditions: lists.Keep(all, func(c condition) bool { return c.want != "" })}
+	conditions := lists.Keep(all, func(c condition) bool { return c.want != "" })
+	return Filter{request: q, conditions: conditions, askedLimits: askedLimits}
 }
 
 // selectsDriver reports whether a driver's formulas can contribute to the answer.

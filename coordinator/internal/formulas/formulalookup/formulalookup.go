@@ -132,6 +132,11 @@ func (f *Found) selectGroups(book revision.Book, q Request) (keys []registry.Gro
 		if !f.filter.MatchesSet(set) {
 			continue
 		}
+		// A value of an upper limit that no matrix lists has run only at single sizes, so a list leaves it out.
+		job := set.Models[0].Group.Workload
+		if len(f.filter.askedLimits) == 0 && book.UpperLimits(key.Origin, job.Name).IsUnlisted(job) {
+			continue
+		}
 		keys = append(keys, key)
 		if isOffered && q.Driver != "" && set.Models[0].Group.Driver != q.Driver {
 			f.shared = true

@@ -32,12 +32,14 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 		items := f.filter.SelectItems(job.Set.WithFit(job.listFits()))
 		f.warnOfPin(job.Answer, items, q.IsPinned())
 		ofPieces = ofPieces.With(formulaset.Set(items).Warnings()...)
+		ofLimits := f.doubtLimits(job)
+		f.warnings = f.warnings.With(ofLimits...)
 		for i, c := range items {
 			own := job.findGaps(c)
 			gaps = gaps.With(own)
 			restored := f.fleet.DescribeUnreported(c.Origin, c.Group.GPU)
 			f.warnings = f.warnings.With(restored)
-			items[i] = withNotes(warn(c, own.WarningsInBrief().With(stale, restored)...))
+			items[i] = withNotes(warn(c, own.WarningsInBrief().With(stale, restored).With(ofLimits...)...))
 		}
 		f.Coefficients = append(f.Coefficients, items...)
 	}

@@ -174,7 +174,7 @@ func (i Inquiry) describeStage() (state, advice string) {
 
 // ListCapsTooLow returns the suspicions of jobs like an answer's that ran out of memory with at least as much.
 func ListCapsTooLow(v registry.View, a answer.Recommendation) (alike []*registry.Suspicion) {
-	job := proto.Workload{Name: a.Workload, Params: a.Params}
+	job := proto.Workload{Name: a.Workload, Params: a.SweptParams()}
 	for _, s := range v.Suspicions {
 		c := s.Cell
 		isSameSize := c.SeqLen == a.SeqLen && c.Batch == a.Batch && c.ChunkSize == a.ChunkSize

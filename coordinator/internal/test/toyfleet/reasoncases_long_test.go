@@ -54,6 +54,13 @@ func (c *reasonCase) sweepWithHabits(habits proto.Habits) {
 	c.sweepUsual()
 }
 
+// sweepFalseLimit sweeps a job that needs more for fewer tokens, and asks for some number of them.
+func (c *reasonCase) sweepFalseLimit(asked string) {
+	c.Toy.ForParams = func(params map[string]string) proto.Bytes { return proto.GiB / proto.Bytes(tokensOf(params)) * 4 }
+	sweepLimit(c.Rig, "usual", usualMatrix.Axes+", params: {new_tokens: 48}")
+	c.query.Set("param", "new_tokens="+asked)
+}
+
 func (c *reasonCase) remeasureWith(more proto.Bytes) {
 	c.Toy.Weights += more
 	matrix := usualMatrix
@@ -106,6 +113,8 @@ var reasonCases = map[warning.Code]struct {
 		c.sweepAndPin()
 		c.remeasureWith(proto.GiB)
 	}},
+	warning.SmallerNeedsMore: {InBoth, func(c *reasonCase) { c.sweepFalseLimit("30") }},
+	warning.ExactValueOnly:   {InBoth, func(c *reasonCase) { c.sweepFalseLimit("48") }},
 	warning.Stale: {InBoth, func(c *reasonCase) {
 		c.sweepUsual()
 		c.age = time.Minute

@@ -53,6 +53,8 @@ type Job struct {
 	CountWeights func(*proto.Meters, proto.Bytes)
 	// Noise, if set, gives the amount that a run holds besides.
 	Noise func() proto.Bytes
+	// ForParams, if set, gives the amount that a run with some parameters holds besides.
+	ForParams func(map[string]string) proto.Bytes
 	// kernels, if set, gives what a run of a length holds outside the allocator, besides the CUDA context.
 	kernels func(length int) proto.Bytes
 	// OwnSettings, if set, gives the allocator settings that the job chooses itself in a cell, or "".
@@ -141,6 +143,9 @@ func (r *Rig) runToy(g *GPU, task proto.Task, result proto.Result) proto.Result 
 	var noise proto.Bytes
 	if job.Noise != nil {
 		noise = job.Noise()
+	}
+	if job.ForParams != nil {
+		noise += job.ForParams(task.Cell.Workload.Params)
 	}
 	baseline := g.Baseline()
 	outside := baseline.Context

@@ -22,7 +22,12 @@ func checkCommand(r answer.Recommendation, command []string, hasOneBatch bool) e
 		return nil
 	}
 	own := proto.Command(commandline.Split(text)).Real()
-	swept := commandline.ParseTemplate(fillParams(own, r.Params))
+	params, err := lowerLimits(r, own, command)
+	if err != nil {
+		return err
+	}
+
+	swept := commandline.ParseTemplate(fillParams(own, params))
 	given, isSweptScript := swept.FindIn(command)
 	if err := checkSizes(r, swept, given, hasOneBatch); err != nil {
 		return err
