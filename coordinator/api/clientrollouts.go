@@ -73,6 +73,29 @@ func (r RolloutSummary) IsForInformation() bool {
 	return r.Action != diff.ActionNone && !r.Forecast && !(r.Open || isClosedOtherwise)
 }
 
+// Qualify says whom a conclusion's steps are for, if the rollout's status does not ask anybody to take them.
+func (r RolloutSummary) Qualify(conclusion string) string {
+	switch {
+	case r.Action != diff.ActionChange:
+		return conclusion
+	case r.SupersededBy != "":
+		return "The report on " + string(r.SupersededBy) + " replaces this one, which said: " + conclusion
+	case r.IsForInformation():
+		return "This matters only if you have sized jobs for " + r.nameOldSide() + " alone. If so: " + conclusion
+	}
+	return conclusion
+}
+
+func (r RolloutSummary) nameOldSide() string {
+	switch {
+	case r.GPU != r.BeforeGPU:
+		return "the " + diff.ShortGPU(r.BeforeGPU)
+	case r.Driver != r.BeforeDriver:
+		return "driver " + r.BeforeDriver
+	}
+	return "the earlier side"
+}
+
 // DescribeAction says in a few words what the conclusion asks of an operator.
 func (r RolloutSummary) DescribeAction() string {
 	if r.IsForInformation() {

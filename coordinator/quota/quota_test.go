@@ -238,7 +238,7 @@ func TestArticle(t *testing.T) {
 	_, meta := w.Events(384, 1, 0)
 	tenth, weights := r.Article[0], r.Article[1]
 	want := (meta.PeakReserved*11 + 9) / 10
-	if tenth.Asks != want || tenth.Waste != want-r.Reserve || tenth.Verdict != answer.Passes {
+	if tenth.Asks != want || tenth.Waste != want-r.AllocatorCap || tenth.Verdict != answer.Passes {
 		t.Errorf("%+v, want %d", tenth, want)
 	}
 	want = meta.Weights + 20*proto.GiB
@@ -253,9 +253,9 @@ func TestArticle(t *testing.T) {
 	if err != nil || (fitted.Article[0].Asks < fitted.Boundary && fitted.Article[0].Verdict != answer.NotAssured) {
 		t.Errorf("%+v, %v", fitted, err)
 	}
-	// Under a process quota the rule asks for the same, and is held against the reserve too.
+	// Under a process quota the rule asks for the same, and is held against the cap too.
 	p, err := adviser(w).Recommend(question(384, 1, process))
-	if err != nil || p.Article[0].Asks != tenth.Asks || p.Article[0].Waste != tenth.Asks-p.Reserve {
+	if err != nil || p.Article[0].Asks != tenth.Asks || p.Article[0].Waste != tenth.Asks-p.AllocatorCap {
 		t.Errorf("%+v, %v", p.Article, err)
 	}
 }

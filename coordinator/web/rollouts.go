@@ -57,29 +57,6 @@ func (r rolloutRow) Status() string {
 // Advice returns the conclusion as it holds today.
 func (r rolloutRow) Advice() string { return r.Qualify(r.Conclusion) }
 
-// Qualify says whom a conclusion's steps are for, if the rollout's status does not ask anybody to take them.
-func (r rolloutRow) Qualify(conclusion string) string {
-	switch {
-	case r.Action != diff.ActionChange:
-		return conclusion
-	case r.SupersededBy != "":
-		return "The report on " + string(r.SupersededBy) + " replaces this one, which said: " + conclusion
-	case r.IsForInformation():
-		return "This matters only if you have sized jobs for " + r.nameOldSide() + " alone. If so: " + conclusion
-	}
-	return conclusion
-}
-
-func (r rolloutRow) nameOldSide() string {
-	switch {
-	case r.GPU != r.BeforeGPU:
-		return "the " + diff.ShortGPU(r.BeforeGPU)
-	case r.Driver != r.BeforeDriver:
-		return "driver " + r.BeforeDriver
-	}
-	return "the earlier side"
-}
-
 // Class returns the style of the rollout's badge.
 func (r rolloutRow) Class() string {
 	switch {

@@ -107,7 +107,7 @@ func merge(query, more url.Values) url.Values {
 }
 
 var (
-	shownVerdict = regexp.MustCompile(`<strong>(Trusted: yes|Simulated: not for production|Trusted: no)\.`)
+	shownVerdict = regexp.MustCompile(`<strong>(Trusted: yes|Trusted: yes, but simulated, so not for production|Trusted: no)\.`)
 	shownAmount  = regexp.MustCompile(`data-bytes="(\d+)"`)
 )
 

@@ -26,6 +26,8 @@ type Formulas struct {
 	isAllInDoubt bool
 	// cells have the runs against which the error of each fit is measured.
 	cells []proto.CellReport
+	// omitsPhases leaves out the line for each phase of a fit, on a screen that has much else to say.
+	omitsPhases bool
 }
 
 // NewFormulas arranges some groups. With explain, it writes out every driver, and adds the remarks.
@@ -163,7 +165,7 @@ func (f Formulas) writeFamily(w io.Writer, family []formulaset.Set) {
 		driver := fmt.Sprintf("On driver %s (revision %d), ", other[0].Group.Driver, other[0].Revision)
 		WriteText(w, "  ", driver+DescribeOtherReserve(other.Breakdown().Context-b.Context))
 	}
-	writeFit(w, b, f.cells)
+	f.writeFit(w, b)
 	if !f.explain {
 		return
 	}
@@ -175,8 +177,12 @@ func (f Formulas) writeFamily(w io.Writer, family []formulaset.Set) {
 	}
 }
 
-func writeFit(w io.Writer, b formulaset.Breakdown, cells []proto.CellReport) {
-	for i, line := range b.DescribeFit(cells) {
+func (f Formulas) writeFit(w io.Writer, b formulaset.Breakdown) {
+	describe := b.DescribeFit
+	if f.omitsPhases {
+		describe = b.SumUpFit
+	}
+	for i, line := range describe(f.cells) {
 		if i == 0 {
 			WriteText(w, "  ", "fit: "+line)
 		} else {
@@ -187,11 +193,14 @@ func writeFit(w io.Writer, b formulaset.Breakdown, cells []proto.CellReport) {
 
 func (f Formulas) writeRows(w io.Writer, b formulaset.Breakdown) {
 	header := []string{"  LENGTHS", "BATCH", strings.ToUpper(b.Target) + " IN MiB", "TRUSTED"}
+	rows := b.Rows
 	if f.explain {
 		header = append(header, "TOO GENEROUS BY", "REPLAYS")
+	} else {
+		rows = b.MergeRows()
 	}
 	t := NewTable(w, header...)
-	for _, r := range b.Rows {
+	for _, r := range rows {
 		trusted := formulaset.DescribeTrust(r.Coefficients)
 		if f.isAllInDoubt && formulaset.IsTrusted(r.Coefficients) {
 			trusted = formulaset.SeeTheWarning

@@ -15,13 +15,18 @@ import (
 const mostGroupsShown = 6
 
 // ChooseSweepFormulas returns the formulas that a sweep's status shows, and how many groups it leaves out. Unless
-// explain is set, those are the ones for the plainest settings.
+// explain is set, those are the ones for the plainest settings, and none while the sweep may still replace them.
 func ChooseSweepFormulas(r proto.Report, explain bool) (_ Formulas, more int) {
 	sets := formulaset.Split(dropOthersDoubts(r))
 	f := NewFormulas(sets, explain, WritePeakSums).WithRuns(r.Cells)
 	if explain || len(sets) == 0 {
 		return f, 0
 	}
+	if r.State == registry.SweepRunning || r.IsFitting() {
+		return Formulas{}, 0
+	}
+
+	f.omitsPhases = true
 	first := describeSettings(sets[0][0].Group)
 	f.families = lists.Keep(f.families, func(family []formulaset.Set) bool {
 		return describeSettings(family[0][0].Group) == first

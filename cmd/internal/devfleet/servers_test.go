@@ -363,7 +363,7 @@ func TestDevInterrupted(t *testing.T) {
 	t.Parallel()
 	program := binary(t)
 	dev := begin(t, program, "dev", "--submit", smallMatrix, "--json")
-	await(t, "the sweep is under way", func() bool { return strings.Contains(dev.errors(), "Step 1 of 3") })
+	await(t, "the sweep is under way", func() bool { return strings.Contains(dev.errors(), "Step 1 of 2") })
 	if err := dev.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}

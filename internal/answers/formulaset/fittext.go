@@ -18,7 +18,12 @@ const mostSearchedLengths, mostSearchedBatches = 4096, 128
 // DescribeFit returns the lines that describe the fit, or nothing if there is none. The first has the sum and its worst
 // error against the runs of some cells, which may be of any group. If there are several phases, each has a line of its
 // own. A job whose memory jumps has such lines for each side. Factors are in MiB.
-func (b Breakdown) DescribeFit(cells []proto.CellReport) []string {
+func (b Breakdown) DescribeFit(cells []proto.CellReport) []string { return b.describeFit(cells, true) }
+
+// SumUpFit is DescribeFit without the lines of the phases.
+func (b Breakdown) SumUpFit(cells []proto.CellReport) []string { return b.describeFit(cells, false) }
+
+func (b Breakdown) describeFit(cells []proto.CellReport, withPhases bool) []string {
 	if len(b.Rows) == 0 {
 		return nil
 	}
@@ -27,24 +32,24 @@ func (b Breakdown) DescribeFit(cells []proto.CellReport) []string {
 		var lines []string
 		for _, side := range b.sides {
 			side.Context = row.Fit.Context
-			lines = append(lines, b.describe(side, cells)...)
+			lines = append(lines, b.describe(side, cells, withPhases)...)
 		}
 		return lines
 	case row.Fit != nil && isSound(*row.Fit):
-		return b.describe(*row.Fit, cells)
+		return b.describe(*row.Fit, cells, withPhases)
 	case len(b.Rows) == 1 && Area(row.Domain) == 1 && row.Domain.SeqLen[0] > 0:
 		return []string{"one size " + adviseSize(ChooseSizeToAdd(row.Domain))}
 	}
 	return nil
 }
 
-func (b Breakdown) describe(fit proto.Fit, cells []proto.CellReport) []string {
+func (b Breakdown) describe(fit proto.Fit, cells []proto.CellReport, withPhases bool) []string {
 	lines := []string{describeSum(fit)}
 	isErrorMisleading := fit.AddSize != nil && fit.MaxError <= worstUsefulError // other terms would fit as well
 	if !isErrorMisleading {
 		lines[0] += " (" + b.describeError(fit, cells) + ")"
 	}
-	if len(fit.Phases) > 1 {
+	if withPhases && len(fit.Phases) > 1 {
 		for i := range fit.Phases {
 			lines = append(lines, describePhase(fit, i))
 		}

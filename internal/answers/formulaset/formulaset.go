@@ -78,6 +78,7 @@ func (s Set) Breakdown() (b Breakdown) {
 		b.Context = max(b.Context, wholeMiB(termValue(c, "context")))
 		b.Rows = append(b.Rows, Row{c})
 	}
+	slices.SortStableFunc(b.Rows, compareRows)
 	// The warnings for a whole answer are shown once, with that.
 	warnings := Set(items).Warnings().Without(warning.NotCovered, warning.Stale, warning.TooLow, warning.Withdrawn)
 	b.Warnings = warnings.Doubts().Messages()

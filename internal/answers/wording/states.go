@@ -44,7 +44,7 @@ func Trust(warnings warning.List) (label, verdict string) {
 	case !warnings.Trusted():
 		return "Trusted", "no"
 	case warnings.Has(warning.Simulated):
-		return "Simulated", "not for production"
+		return "Trusted", "yes, but simulated, so not for production"
 	}
 	return "Trusted", "yes"
 }

@@ -171,9 +171,11 @@ const (
 	Steers, EarlyExit, LeftOut Kind = "steers", "early exit", "left out"
 	// Patience is a library's class that stops the job, or lowers its rate, when a score has not improved for a while.
 	Patience Kind = "patience"
+	// ToTest is a line at which the job branches on such values, or a library may act on them. Only a Test shows how.
+	ToTest Kind = "to test"
 	// ToVouch is one of the lines that would have to be Vouched, for no Chain to remain.
 	ToVouch Kind = "to vouch"
-	// ReliedOn is the index of a line in Options.Vouched, without which there would be a further Chain.
+	// ReliedOn is the index of a line in Options.Vouched, without which there would be a further Chain or ToTest.
 	ReliedOn Kind = "relied on"
 	// ReachedError is the user's line at which a process failed, if made-up values may reach that line.
 	ReachedError Kind = "reached error"

@@ -36,6 +36,8 @@ type Fit struct {
 	UncappedRange []proto.Bytes `json:"uncapped_card_range_bytes,omitempty"`
 
 	isContextAssumed bool
+	// isVeryLikely says that the verdict is unknown only because an estimate with ample room is no proof.
+	isVeryLikely bool
 }
 
 // In published runs of CNNs, real peaks lay between 85 % and 130 % of those of dry runs: see docs/measured/published.md.
@@ -45,6 +47,9 @@ const lowestPercent, highestPercent = 85, 130
 func (f Fit) String() string {
 	if f.Fits == No {
 		return "NO: " + f.Why
+	}
+	if f.isVeryLikely {
+		return "very likely: " + f.Why
 	}
 	return string(f.Fits) + ": " + f.Why
 }
@@ -108,6 +113,7 @@ func (r *Run) SizeFor(res Result, card cards.Card, others proto.Bytes, stop func
 			res.Why = fmt.Sprintf("one tensor of %d MiB%s is larger than all of %s", toMiB(size), line, on.card)
 		}
 	}
+	res.isVeryLikely = res.Fits == Unknown && on.hasAmpleRoom() && res.Why == on.describeRoom()
 	return res
 }
 
@@ -147,16 +153,21 @@ func (r *Run) judge(q cardQuestion) (Verdict, string) {
 	return Yes, card + "; assumes an empty GPU"
 }
 
+// hasAmpleRoom reports whether an estimate would still fit if PyTorch needed three times as much.
+func (q cardQuestion) hasAmpleRoom() bool {
+	const times = 3
+	return q.IsEstimate() && q.Estimate > 0 && times*(q.Estimate-q.outside) <= q.room
+}
+
 // describeRoom says by how much an estimate that fits may be too low.
 func (q cardQuestion) describeRoom() string {
 	free := q.room + q.outside - q.Estimate
 	tensors := max(q.Estimate-q.outside, proto.MiB)
-	growth := fmt.Sprintf("%d %% more", 100*free/tensors)
-	if free >= tensors {
-		growth = fmt.Sprintf("%d times as much", q.room/tensors)
+	leaves := fmt.Sprintf("the estimate leaves %d MiB of %s free", int64(free/proto.MiB), q.card)
+	if q.hasAmpleRoom() {
+		return leaves
 	}
-	return fmt.Sprintf("the estimate leaves %d MiB of %s free, which is room for PyTorch to need %s",
-		int64(free/proto.MiB), q.card, growth)
+	return fmt.Sprintf("%s, which is room for PyTorch to need %d %% more", leaves, 100*free/tensors)
 }
 
 // judgeTooLarge says no, unless a dry run misses the card by less than it can err.

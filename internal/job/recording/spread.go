@@ -1,7 +1,9 @@
 package recording
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -31,6 +33,9 @@ type Spread struct {
 	// Setting, if any, removes most of the spread; SettingCap estimates the cap with it.
 	Setting    string      `json:"setting,omitempty"`
 	SettingCap proto.Bytes `json:"setting_cap_estimate_bytes,omitempty"`
+
+	// phase says which steps these are, in a job that has some with training and some without.
+	phase string
 }
 
 // String says what the cap covers and how to need less.
@@ -64,9 +69,9 @@ func (s *Spread) describeLargerStep() string {
 	if s.Generates {
 		return generationWarning
 	}
-	return fmt.Sprintf("%d steps of varying size do not show the largest one. With random inputs, a run of %d steps has a larger one with a probability of %d %%, "+
+	return fmt.Sprintf("%d %s of varying size do not show the largest one. With random inputs, a run of %d steps has a larger one with a probability of %d %%, "+
 		"and may then run out of memory. Unless this run had all your inputs or your largest batch, %s",
-		s.Steps, s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
+		s.Steps, cmp.Or(s.phase, "steps"), s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
 }
 
 const (
@@ -112,17 +117,38 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 	return roundUp(limit + allowance), orders
 }
 
+// namePhases returns what to call the steps of each loop, if only some of the loops train.
+func (h *history) namePhases() map[*loop]string {
+	const training, evaluation = "training steps", "evaluation steps"
+	names := map[*loop]string{}
+	for _, s := range h.listSteps() {
+		if s.trains {
+			names[s.loop] = training
+		} else if names[s.loop] == "" {
+			names[s.loop] = evaluation
+		}
+	}
+
+	all := slices.Collect(maps.Values(names))
+	if !slices.Contains(all, training) || !slices.Contains(all, evaluation) {
+		return nil
+	}
+	return names
+}
+
 // coverOtherOrders raises a.Evidence to what other orders of each loop's steps need, and sets a.Spread.
 func (r *Run) coverOtherOrders(a *Advice, h *history, least proto.Bytes, stop func() bool) {
 	recorded := sizing.Size(a.Evidence, cards.Card{}).Cap
 	var shufflers []*shuffler
 	var peak int64
-	for _, l := range h.loops {
+	phases := h.namePhases()
+	for i, l := range h.loops {
 		generates := l.generates
 		spread, l := h.describeInputs(l)
 		if spread == nil {
 			continue
 		}
+		spread.phase = phases[&h.loops[i]]
 		if spread.Generates = generates; !spread.Sorted {
 			// The need may be a loose upper bound, whose slack would count as fragmentation.
 			var needed proto.Bytes

@@ -149,7 +149,8 @@ func describeConclusions(rollouts []api.RolloutSummary, all bool) (lines []strin
 		if r.IsForInformation() {
 			title += ", for information"
 		}
-		lines = append(lines, fmt.Sprintf("%s (fleetctl matrix diff %s)", title, r.Sweep.ID), r.Conclusion, "")
+		heading := fmt.Sprintf("%s (fleetctl matrix diff %s)", title, r.Sweep.ID)
+		lines = append(lines, heading, r.Qualify(r.Conclusion), "")
 	}
 	if more := open - len(shown); more > 0 {
 		lines = append(lines, fmt.Sprintf("... and %s; fleetctl matrix list --open shows all.",

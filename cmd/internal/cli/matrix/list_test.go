@@ -38,6 +38,9 @@ func TestOnlyAnOpenRolloutNeedsAction(t *testing.T) {
 		if title := describeConclusions(rollouts, false)[0]; strings.Contains(title, "for information") == isOpen {
 			t.Errorf("open is %t, and the title %q", isOpen, title)
 		}
+		if steps := describeConclusions(rollouts, false)[1]; strings.Contains(steps, "matters only if") == isOpen {
+			t.Errorf("open is %t, and the steps %q", isOpen, steps)
+		}
 	}
 }
 

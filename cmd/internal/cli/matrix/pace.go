@@ -11,19 +11,20 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// describeStep says what a sweep is doing. It is empty once its formulas are final.
+// describeStep says what a sweep is doing. It is empty once its formulas are final. Fits and test runs take turns,
+// and a fit may end between two looks, so they are one step.
 func describeStep(r proto.Report) string {
 	switch {
 	case r.State == registry.SweepRunning:
-		return fmt.Sprintf("Step 1 of 3: Testing %s.", lists.Counted(r.Counts.Total, "cell"))
+		return fmt.Sprintf("Step 1 of 2: Testing %s.", lists.Counted(r.Counts.Total, "cell"))
 	case !r.IsFitting():
 		return ""
 	case r.Checks.Left > 0:
-		return "Step 3 of 3: Testing the formulas at other sizes."
+		return "Step 2 of 2: Testing the formulas at other sizes."
 	case r.Checks.Runs > 0:
-		return "Step 3 of 3: Updating the formulas with the test results."
+		return "Step 2 of 2: Updating the formulas with the test results."
 	}
-	return "Step 2 of 3: Fitting formulas to the results."
+	return "Step 2 of 2: Fitting formulas to the results."
 }
 
 // describeProgress returns a sweep's step, and how far it is in that. It counts runs, since most cells finish only

@@ -9,7 +9,7 @@ import (
 )
 
 func TestOutlookNamesTheStep(t *testing.T) {
-	const first = "Step 1 of 3: Testing 4 cells."
+	const first = "Step 1 of 2: Testing 4 cells."
 	running := func(runs proto.RunProgress, backlog proto.Backlog) proto.Report {
 		return proto.Report{State: "running", Counts: proto.Counts{Total: 4}, Runs: runs, Backlog: backlog}
 	}
@@ -19,9 +19,9 @@ func TestOutlookNamesTheStep(t *testing.T) {
 		first + " 25 of about 38 runs done. About 63 s left.": running(
 			proto.RunProgress{Done: 25, Left: 13, SecondsLeft: 63}, busy),
 		first + " It is waiting for the coordinator.": running(proto.RunProgress{Done: 8}, busy),
-		"Step 2 of 3: Fitting formulas to the results. About 40 s left.": {
+		"Step 2 of 2: Fitting formulas to the results. About 40 s left.": {
 			State: "settled", Missing: fitting, Backlog: proto.Backlog{Fits: 1, FitSeconds: 40}},
-		"Step 3 of 3: Testing the formulas at other sizes. 14 of about 16 runs done.": {
+		"Step 2 of 2: Testing the formulas at other sizes. 14 of about 16 runs done.": {
 			State: "settled", Checks: proto.CheckProgress{Runs: 1, Left: 2}, Backlog: proto.Backlog{FitSeconds: 40},
 			RunCount: proto.RunCount{Cells: 9, Anchors: 1, OtherSizes: 1, Repeats: 3}},
 		"": {State: "settled", Checks: proto.CheckProgress{Runs: 3}},

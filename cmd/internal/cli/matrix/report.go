@@ -122,6 +122,8 @@ func (a *app) writeTrust(w io.Writer, status sweepStatus, quotas cellQuotas, for
 	case isInDoubt(status.Standing) && trust.Reasons.Trusted():
 		cli.WriteText(w, "", onlyOwnStack)
 		trust.WriteReasons(w, w)
+	case isInDoubt(status.Standing): // which has given the verdict
+		trust.WriteReasons(w, w)
 	default:
 		trust.Write(w, w)
 	}

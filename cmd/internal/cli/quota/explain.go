@@ -71,7 +71,7 @@ func writeRulesOfThumb(w io.Writer, rules []answer.Rule) {
 		return
 	}
 	fmt.Fprintln(w)
-	t := cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE RESERVE")
+	t := cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "COMPARED")
 	for _, rule := range rules {
 		t.Row(rule.Rule, gib(rule.Asks), againstText(rule))
 	}
@@ -123,15 +123,16 @@ func translationText(x answer.Translation) string {
 }
 
 func againstText(rule answer.Rule) string {
+	against := cmp.Or(rule.Against, proto.TargetReserve)
 	switch {
 	case rule.Verdict == answer.Fails:
-		return gib(-rule.Waste) + " short: runs out of memory"
+		return fmt.Sprintf("%s below the %s: runs out of memory", gib(-rule.Waste), against)
 	case rule.Waste < 0:
-		return gib(-rule.Waste) + " short: may run out of memory"
+		return fmt.Sprintf("%s below the %s with its margins: not sure to fit", gib(-rule.Waste), against)
 	case rule.Verdict != answer.Passes:
-		return "at most " + gib(rule.Waste) + " wasted, but not sure to fit"
+		return fmt.Sprintf("%s above the %s, but not sure to fit", gib(rule.Waste), against)
 	}
-	return gib(rule.Waste) + " wasted"
+	return fmt.Sprintf("%s above the %s: fits", gib(rule.Waste), against)
 }
 
 // gib shows an amount in GiB, as such rules do.

@@ -132,10 +132,11 @@ func (m *Measurement) explainDryFailure(r run) {
 	var note string
 	switch {
 	case setupError.MatchString(m.Error):
-	case m.job.isSandboxed() && strings.Contains(m.Error, "kernels-community/"):
-		m.addNotes("a dry run has no network, so transformers cannot download this kernel: set USE_HUB_KERNELS=0, here and for the real job")
+	case m.job.isSandboxed() && m.LacksKernel():
+		m.downloadAdvice = "a dry run has no network, so transformers cannot download a kernel; " +
+			"turn those off with USE_HUB_KERNELS=0, here and for the real job"
 	case m.job.isSandboxed() && r.findLast(virtualgpu.Download) != "":
-		m.addNotes("a dry run has no network, so download this first: hf download " + r.findLast(virtualgpu.Download))
+		m.downloadAdvice = "a dry run has no network, so download this first: hf download " + r.findLast(virtualgpu.Download)
 	case m.job.isSandboxed() && networkError.MatchString(m.Error):
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
 	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too
@@ -152,9 +153,15 @@ func (m *Measurement) explainDryFailure(r run) {
 	case value != "":
 		note = value + " got a made-up value, which may have caused the error" + blameless
 	}
-	m.addNotes(note)
+	m.addNotes(note, m.downloadAdvice)
 	m.doubted = note != ""
 }
+
+// DownloadAdvice says what to do about a dry run that has failed for lack of a known download. It is empty for any other.
+func (m *Measurement) DownloadAdvice() string { return m.downloadAdvice }
+
+// LacksKernel reports whether the job has failed because transformers could not download a kernel.
+func (m *Measurement) LacksKernel() bool { return strings.Contains(m.Error, "kernels-community/") }
 
 // findBlamedLine returns a line at which a made-up value may have made the job fail; "" if none reaches the failure.
 func (f dryRunFindings) findBlamedLine() string {

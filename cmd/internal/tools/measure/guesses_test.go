@@ -39,11 +39,34 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 
 func TestEarlyStoppingAddsTheRunThatGetsPastIt(t *testing.T) {
 	findings := dryRunFindings{guesses: []virtualgpu.Guess{{Kind: virtualgpu.Number, What: "job.py:3"}}}
+	if tests := findings.planTests(); len(tests) != 0 {
+		t.Errorf("a job that only logs a number gets %d test runs, want none", len(tests))
+	}
+	findings.guesses = append(findings.guesses, virtualgpu.Guess{Kind: virtualgpu.ToTest, What: "job.py:4"})
 	if tests := findings.planTests(); len(tests) != 2 {
-		t.Errorf("a job that reads one number gets %d test runs, want 2", len(tests))
+		t.Errorf("a job that branches on one number gets %d test runs, want 2", len(tests))
 	}
 	findings.guesses = append(findings.guesses, virtualgpu.Guess{Kind: virtualgpu.Patience, What: "EarlyStopping"})
 	if tests := findings.planTests(); len(tests) != 3 || tests[2].Values != virtualgpu.Mixed {
 		t.Errorf("with early stopping it gets %d test runs, want the mixed one as the third", len(tests))
+	}
+}
+
+func TestTestRunsAreRepeatedAtAnotherSizeOnlyForANewLine(t *testing.T) {
+	reading := func(lines ...string) (r run) {
+		for _, line := range lines {
+			r.guesses = append(r.guesses, virtualgpu.Guess{Kind: virtualgpu.Number, What: line})
+		}
+		return r
+	}
+	passed := testResult{lines: reading("job.py:3", "job.py:5").listTestedLines()}
+	doubted := passed
+	doubted.doubts = []string{"job.py:4 allocates other sizes"}
+
+	if !passed.coversRun(reading("job.py:5")) {
+		t.Error("a line that was tested is tested again")
+	}
+	if passed.coversRun(reading("job.py:5", "job.py:9")) || doubted.coversRun(reading("job.py:5")) {
+		t.Error("a new line, or one whose test has failed, is not tested")
 	}
 }

@@ -30,6 +30,8 @@ type Options struct {
 	Output string
 	// NoStacks leaves out the Python stacks of allocations.
 	NoStacks bool
+	// OtherSize, if set, is a dry run of the same job at another size. Its test runs are not repeated if they cover this one.
+	OtherSize *Measurement
 }
 
 // Measurement is what a job needs. It is the document of `measure --json`.
@@ -66,7 +68,9 @@ type source struct {
 	tested  testResult
 	// doubted is set if the dry run itself may have made the job fail.
 	doubted bool
-	partial bool // a process used a GPU and is not among the Needs
+	// downloadAdvice is set if it has failed for lack of a known download.
+	downloadAdvice string
+	partial        bool // a process used a GPU and is not among the Needs
 }
 
 // Record runs a job once, saves its recordings and says what each process needs. Once the
@@ -92,7 +96,7 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 	}
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	r.tested = j.testValues(ctx, r)
+	r.tested = j.testValues(ctx, r, cmp.Or(o.OtherSize, &Measurement{}).tested)
 	if ctx.Err() != nil { // that signal only ended the tests
 		ctx, stop = signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 		defer stop()

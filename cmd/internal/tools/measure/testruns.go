@@ -34,6 +34,8 @@ const testTimeFactor = 10
 // testResult is what the test runs showed.
 type testResult struct {
 	runs int
+	// lines are those that the runs have tested, at this size of the job or at another.
+	lines []string
 	// doubts say why the job gets no cap; it gets one without any.
 	doubts []string
 	// vouched has the lines that the user has vouched for and that removed a doubt, and needless the other ones.
@@ -72,8 +74,8 @@ type tester struct {
 }
 
 // testValues runs the tests that a dry run needs, unless it cannot get a cap anyway.
-// An error or a signal leaves a doubt.
-func (j Job) testValues(ctx context.Context, first run) testResult {
+// An error or a signal leaves a doubt. earlier is what they have shown at another size of the job, if anything.
+func (j Job) testValues(ctx context.Context, first run, earlier testResult) testResult {
 	outcome, _ := j.judge(first)
 	hasEndedWell := outcome == Passed || (outcome == Failed && first.Stopped())
 	if j.DryRun == nil || !hasEndedWell {
@@ -93,7 +95,10 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 		if len(tests) > 0 {
 			t.addDoubt(t.describeUntested() + ", since another guess already rules out a cap")
 		}
+	case len(t.doubts) == 0 && earlier.coversRun(first):
+		t.lines = earlier.lines
 	case len(tests) > 0 && len(t.doubts) == 0:
+		t.lines = first.listTestedLines()
 		err := t.runTests(ctx, tests)
 		if err != nil {
 			t.isInterrupted = errors.Is(err, errInterrupted)
@@ -133,21 +138,6 @@ func (t *tester) checkSteering(r run, earlierExits, leftOut []string) {
 
 // unsafeGuesses are the kinds of guess that leave an estimate and no cap.
 var unsafeGuesses = []virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}
-
-// planTests returns the runs with other values. Numbers that are read one by one have no winners to mix,
-// but only the mixed run is sure to get past a library's early stopping.
-func (f dryRunFindings) planTests() (tests []*testRun) {
-	add := func(values virtualgpu.Values, after ...virtualgpu.Kind) {
-		if f.findLast(after...) != "" {
-			tests = append(tests, &testRun{Test: virtualgpu.Test{Values: values, LeftOut: f.list(virtualgpu.EarlyExit)}})
-		}
-	}
-	add(virtualgpu.Small, virtualgpu.Number, virtualgpu.Array)
-	add(virtualgpu.Large, virtualgpu.Number, virtualgpu.Array)
-	add(virtualgpu.Mixed, virtualgpu.Array, virtualgpu.Patience)
-	add(virtualgpu.Empty, virtualgpu.Most)
-	return tests
-}
 
 func (f dryRunFindings) findMadeUp() string { return cmp.Or(f.findRead(), f.findLast(virtualgpu.Most)) }
 
@@ -197,9 +187,14 @@ func (t *tester) announce(tests, slots int) {
 		rounds++
 	}
 	length := time.Duration(math.Ceil(float64(rounds)*t.first.Seconds)) * time.Second
-	t.job.reportProgress(fmt.Sprintf("%s uses made-up values, so a cap needs %s with others, which take about %s "+
+	const mostNamed = 3
+	lines := lists.JoinFirst(lists.Distinct(t.first.list(virtualgpu.ToTest), shortenPath), mostNamed)
+	t.job.reportProgress(fmt.Sprintf("%s may act on made-up values, so a cap needs %s with others, which take about %s "+
 		"(Ctrl-C skips that, and gives an estimate)",
-		t.first.findMadeUp(), lists.Counted(t.planned, "test run"), length))
+		cmp.Or(lines, t.first.findMadeUp()), lists.Counted(t.planned, "test run"), length))
+	if len(t.job.DryRun.Vouched) > 0 {
+		t.job.reportProgress("the lines that you have vouched for do not spare these runs")
+	}
 }
 
 // checkEnds looks at how runs have ended, and returns those to repeat with milder values.

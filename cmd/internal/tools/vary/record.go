@@ -74,6 +74,7 @@ func Record(ctx context.Context, job measure.Job, v Variable, o measure.Options)
 			return nil, &exitcode.Error{Code: max(1, m.Code), Err: fmt.Errorf("%s %d: %w", v.Noun(), value, err)}
 		}
 		s.passed = append(s.passed, m)
+		o.OtherSize = m
 		s.runs = append(s.runs, Run{Value: value, Outcome: m.Outcome, Seconds: m.Seconds, Trace: m.Needs[0].Trace, Boundary: m.Needs[0].Result.Least()})
 	}
 	last := s.passed[len(s.passed)-1]

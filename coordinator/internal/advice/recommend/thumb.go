@@ -18,8 +18,8 @@ const (
 	ruleWeights  = "weights + L/256 x 8 + 8"
 )
 
-// addRulesOfThumb adds what common rules of thumb would set aside for the whole job. A rule is left out, with a remark,
-// if it needs a number that was not measured. They get their verdicts once the reserve is final.
+// addRulesOfThumb adds what common rules of thumb would set aside. A rule is left out, with a remark, if it needs a
+// number that was not measured. They get their verdicts once the cap and the reserve are final.
 func addRulesOfThumb(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if peak, basis := findReservedPeak(q, f); peak > 0 {
 		asks := peak + (peak+9)/10 // in integers, so that all machines get the same result
@@ -48,16 +48,32 @@ func addRulesOfThumb(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	return f
 }
 
-// judgeRule holds a rule of thumb against the reserve, since both are for the whole process. If only the cap
-// is known, the waste is an upper bound, and the rule never passes.
+// judgeRule compares like with like. The reserved peak counts only PyTorch's allocator, so its rule is held against the
+// cap. The other is for the whole process, and is held against the reserve. If that amount is not known,
+// the quota takes its place, and the rule never passes.
 func judgeRule(r boundary.Finding, rule answer.Rule) answer.Rule {
-	rule.Waste = rule.Asks - cmp.Or(r.Reserve, r.Quota)
-	knowsProcess := r.Reserve > 0 || r.QuotaKind != proto.QuotaAllocator
-	isAssured := knowsProcess && !r.Extrapolated && r.BandsKnown
+	limitsProcess := r.QuotaKind != proto.QuotaAllocator
 	leastNeed := r.Boundary - r.Margin
-	if r.QuotaKind == proto.QuotaAllocator {
-		leastNeed += max(0, r.Outside-sizing.OutsidePyTorch.Fixed())
+
+	var own proto.Bytes
+	if rule.Rule == ruleReserved {
+		rule.Against = proto.TargetCap
+		own = r.AllocatorCap
+		if limitsProcess {
+			leastNeed -= cmp.Or(r.Outside, leastNeed)
+		}
+	} else {
+		rule.Against = proto.TargetReserve
+		own = r.Reserve
+		if limitsProcess {
+			own = cmp.Or(own, r.Quota)
+		} else {
+			leastNeed += max(0, r.Outside-sizing.OutsidePyTorch.Fixed())
+		}
 	}
+	rule.Waste = rule.Asks - cmp.Or(own, r.Quota)
+
+	isAssured := own > 0 && !r.Extrapolated && r.BandsKnown
 	isBound := r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour || r.UpperBound
 	isEdge := !isBound && r.BandsKnown && len(r.FailBands) == 0
 	switch {

@@ -213,6 +213,7 @@ class Calls(FixedTypes):
         if self.may_restore_optimizer(call):
             self.doubt(node, MAY_USE_CARD)
         is_left_to_tests = self.is_left_to_tests(call, flags)
+        self.note_what_to_test(call, is_left_to_tests)
         keeps_read = bool(read) and call.is_statement and call.name not in names.REPORTS
         if is_left_to_tests or (keeps_read and LIBRARY in call.callee):
             self.remember_read(call)
@@ -239,6 +240,19 @@ class Calls(FixedTypes):
             return {node} | self.add_seen(node, flags, call.seen) | (set() if "read" in call.seen else {LIBRARY})
         self.change_operands(call, made_up if is_touched or call.is_statement else read)
         return self.mark_result(call) | self.find_recalled(call) | self.add_seen(node, flags, call.seen) | made_up
+
+    def note_what_to_test(self, call: LibraryCall, is_left_to_tests: bool) -> None:
+        """Notes a call that gives made-up values to a library, or that may get some back from an object that has read them."""
+        place = self.name_line(call.node.lineno)
+        if is_left_to_tests and call.name not in names.ONLY_CONVERT_OR_SAVE:
+            self.to_test.add(place)
+
+        objects = select(call.base or call.callee) if LIBRARY in call.callee else set()
+        if "read" in call.seen:
+            self.changes += not objects <= self.readers
+            self.readers |= objects
+        elif not call.is_statement and not self.readers.isdisjoint(objects):
+            self.recalled_at.add(place)
 
     def is_left_to_tests(self, call: LibraryCall, flags: Marks) -> bool:
         """Returns whether a library gets made-up values such that the test runs show what it does with them.

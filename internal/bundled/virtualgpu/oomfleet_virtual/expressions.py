@@ -72,6 +72,8 @@ class Expressions(Tracker):
         values, since an accuracy can be the same in all runs. A flag or a count that never differs is a setting.
         """
         shown = self.probe(node)
+        if isinstance(node, (ast.Attribute, ast.Subscript)) and not self.readers.isdisjoint(marks):
+            self.recalled_at.add(self.name_line(node.lineno))
         if HOLDS_VALUES in shown and not select(marks, ast.ClassDef):
             marks.add(HAS_SCORES)
         held = self.find_held(marks)
@@ -166,7 +168,10 @@ class Expressions(Tracker):
     def evaluate_test(self, node: Any) -> Marks:
         """Returns a test's marks, which include MADE_UP if its outcome is."""
         marks = self.read_if_seen(self.evaluate(node), node.lineno - 1, node)  # the line may be that of `if (`
-        return marks | {MADE_UP} if self.find_flags(marks) - {ON_CARD} else marks
+        if not self.find_flags(marks) - {ON_CARD}:
+            return marks
+        self.to_test.add(self.name_line(node.lineno))
+        return marks | {MADE_UP}
 
     def evaluate_Name(self, node: ast.Name) -> Marks:
         self.mention(node.id)

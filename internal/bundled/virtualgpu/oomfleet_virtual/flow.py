@@ -7,8 +7,10 @@ doubted, except that elementwise arithmetic on the card may take a made-up numbe
 What a library does with the values is left to the test runs, if it gets them in every run and they are no size or
 setting: see Calls.is_left_to_tests. What it gives back is followed again: see Expressions.add_recalled.
 
-The one exception is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the job up to
-that point. All that comes after such a loop falls under the rule.
+A job that neither does that nor branches on the values needs no test runs: see sites.report_lines_to_test.
+
+The one exception to the rule is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the
+job up to that point. All that comes after such a loop falls under the rule.
 """
 
 from __future__ import annotations

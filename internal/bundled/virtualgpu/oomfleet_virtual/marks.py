@@ -164,6 +164,11 @@ class Tracker:
         # The expressions that need a probe, and the FILE:LINE at which libraries get or keep made-up values.
         self.probes: set[str] = set()
         self.shared_at: set[str] = set()
+        # The FILE:LINE that branch on made-up values, or that leave it to test runs what a library does with them.
+        self.to_test: set[str] = set()
+        # The objects of libraries whose methods have read values, and the FILE:LINE that take something from them.
+        self.readers: Marks = set()
+        self.recalled_at: set[str] = set()
         # The FILE:LINE of the statements that get made-up values or sizes, or that run only for some.
         self.reached: set[str] = set()
         # The names of variables and attributes in the code that has been followed.

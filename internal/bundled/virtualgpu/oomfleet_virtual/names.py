@@ -36,6 +36,8 @@ HARMLESS = {name for name in dir(str) if name[0] != "_"} - {"encode", "translate
     *("log", "flush", "close", "mkdir", "makedirs", "savefig"),
     *("save_image", "make_grid", "to_pil_image", "add_image", "add_images", "add_figure", "add_histogram"),
 }
+# Functions of libraries that do not act on the values that they are given, and keep none.
+ONLY_CONVERT_OR_SAVE = {"decode", "batch_decode", "convert_ids_to_tokens", "convert_tokens_to_string", "log_metrics", "save_metrics"}
 # Methods that store their argument.
 STORES = {"append", "appendleft", "add", "extend", "insert", "put", "update", "write", "writerow", "setdefault", "__setitem__", "heappush"}
 RANDOM = re.compile(r"rand|normal(?!ize)|uniform|bernoulli|dropout|multinomial|exponential|poisson|gumbel|attention")

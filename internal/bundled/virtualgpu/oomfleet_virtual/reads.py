@@ -9,7 +9,7 @@ import sys
 import torch
 from torch import Tensor
 
-from . import caught, failures, host, made_up, sites
+from . import caught, failures, host, made_up, readers, sites
 from .reports import list_own_folders, report_line
 
 IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
@@ -44,6 +44,7 @@ class Reads:
         self.count += 1
         note_site("read")
         if IS_COMPARED:
+            readers.note_reader(sys._getframe())
             caught.watch_running_tries()
         return True
 

@@ -25,9 +25,10 @@ from typing import TYPE_CHECKING, Any
 
 from . import failures, libraries, probes
 from .reports import PACKAGE, is_installed, report
-from .source import is_exit
+from .source import is_exit, is_same_line
 
 if TYPE_CHECKING:
+    from .chains import Verdict
     from .marks import Observations
 
 # What an instruction of the user's did: "read", "use" of the card, "view" of one element, "filter", "size" by a made-up number,
@@ -41,6 +42,10 @@ IS_TEST_RUN = "OOMFLEET_VIRTUAL_LEFT_OUT" in os.environ
 # A file that the job's first read makes. Any file that is newer may hold made-up values.
 MARKER = os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "first-read")
 first_read: int | None = None
+# The user's lines at which a library has read values that it may act on, and those at which a Trainer has read some,
+# which keeps them. readers.py fills both.
+active_reads: set[str] = set()
+trainer_reads: set[str] = set()
 judged: object = None  # what had been seen at the last verdict; None before the first read
 stat = os.stat
 # Code whose looks at files are not the job's. is_installed, in reports.py, looks at some while note_file asks it.
@@ -203,7 +208,7 @@ def judge() -> None:
     """Reports the lines that flow.py doubts. If it does not get to its end, the job gets no cap."""
     global judged
     failure = list(traceback.walk_tb(getattr(sys, "last_traceback", None)))
-    progress = (len(instructions), sum(probes.turns.values()), len(failure))
+    progress = (len(instructions), sum(probes.turns.values()), len(failure), len(active_reads))
     if judged in (None, progress):
         return
     from .chains import judge_source
@@ -234,12 +239,30 @@ def judge() -> None:
         report("to vouch", place)
     for place in verdict.relied_on:
         report("relied on", str(vouched.index(place)))
-    if verdict.flow.shared_at:  # that takes test runs, even if the values were only printed or saved
+    report_lines_to_test(verdict, vouched)
+    if verdict.flow.shared_at:  # that can be tested, even if the values were read only as a text or a file
         report("number", min(verdict.flow.shared_at))
     if SHARED and not IS_TEST_RUN:
         Path(SHARED, f"{os.getpid()}.probes").write_text("\n".join(verdict.flow.probes), encoding="utf-8")
     report_reached_error(failure, trees, verdict.flow.reached)
     report("followed", str(os.getpid()))
+
+
+def report_lines_to_test(verdict: Verdict, vouched: list[str]) -> None:
+    """Reports the lines that need test runs. The user's word spares them, unless it is needed against a doubt too."""
+    places = active_reads | verdict.flow.to_test
+    if trainer_reads:
+        places |= verdict.flow.recalled_at
+    if is_exit_code_seen():  # a shell can also act on what the job prints
+        places |= {place for place, is_read in verdict.flow.sources.items() if is_read}
+
+    unvouched = {place for place in places if not any(is_same_line(place, line) for line in vouched)}
+    to_test = unvouched | set(verdict.relied_on)
+    for place in sorted(to_test):
+        report("to test", place)
+    for index, line in enumerate(vouched):
+        if not to_test and any(is_same_line(place, line) for place in places):
+            report("relied on", str(index))
 
 
 def report_reached_error(failure: list[tuple[FrameType, int]], trees: dict[str, ast.Module], reached: set[str]) -> None:

@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -16,6 +17,9 @@ import (
 
 // maxGuessesShown keeps the answer on one screen; --json has all of them.
 const maxGuessesShown = 3
+
+// howToTryCap ends the refusals of those who try that in another way.
+const howToTryCap = "to try a cap without a GPU, use `fleetctl measure --no-gpu --gpu CARD -- fleetctl run --cap CAP -- COMMAND`"
 
 type dryRunFlags struct {
 	noGPU, noSandbox, fillUp bool
@@ -44,7 +48,7 @@ func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 	case f.gpu == "":
 		return nil, exitcode.Usagef("--no-gpu needs the card to answer for, like --gpu \"RTX 5090\"")
 	case f.certify:
-		return nil, exitcode.Usagef("--certify needs real runs, so it cannot be used with --no-gpu")
+		return nil, exitcode.Usagef("--certify needs real runs, so it cannot be used with --no-gpu; " + howToTryCap)
 	case d.cards < 0 || d.cards > virtualgpu.MaxCards:
 		return nil, exitcode.Usagef("--cards is %d, and must be from 1 to %d", d.cards, virtualgpu.MaxCards)
 	}
@@ -78,6 +82,15 @@ func (s screen) writeGuesses(label string, guesses []string) {
 	if more := len(guesses) - maxGuessesShown; more > 0 {
 		s.writeLine("", fmt.Sprintf("and %d more, which --json lists", more))
 	}
+}
+
+// describeLackingDownload returns all that there is to say of a dry run which failed for that: the remedy. What the job
+// had allocated by then would only hide it.
+func describeLackingDownload(s screen) error {
+	if s.LacksKernel() {
+		return fmt.Errorf("%s: USE_HUB_KERNELS=0 %s", s.DownloadAdvice(), s.repeatCommand())
+	}
+	return errors.New(s.DownloadAdvice())
 }
 
 const realRun = "run `fleetctl measure` without --no-gpu on a real card"

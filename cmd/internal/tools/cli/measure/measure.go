@@ -46,7 +46,7 @@ With --no-gpu, the job runs on a virtual card that computes nothing, so you need
 only a CUDA build of torch and a C compiler. Its writes are thrown away, and it has no
 network. A job gets no cap if its memory may depend on the card's made-up values. If its
 source does not show that, it runs a few more times with other ones. See fleetctl help
-dry-runs.
+dry-runs. To try a cap in this way, give fleetctl run --cap CAP -- COMMAND as the job.
 
 Output, exit code and signals are the job's own, and the answer goes to stderr. With
 --json or --format, stdout has only that, and the job writes to stderr.`,
@@ -130,6 +130,9 @@ func (a *app) measure(ctx context.Context, f measureFlags, command []string) err
 	m, err := measure.Record(ctx, job, options)
 	if m == nil {
 		return err
+	}
+	if m.DownloadAdvice() != "" && !a.JSON {
+		return withExitCode(m.Exit, describeLackingDownload(screen{Measurement: m, job: job, givenFlags: f.given}))
 	}
 	if err != nil {
 		return withExitCode(m.Exit, err)

@@ -1,11 +1,13 @@
 package measure
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
 	"github.com/oomfleet/oomfleet/internal/answers/jobspec"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 )
@@ -16,7 +18,7 @@ func (s screen) needsWarmRun() bool { return s.first.Result.ColdCompile && s.Cer
 
 // writeNextStep ends the answer with a command to paste.
 func (s screen) writeNextStep() {
-	if s.writeDryNextStep() {
+	if s.writeResultOfOwnCap() || s.writeDryNextStep() {
 		return
 	}
 	if s.Outcome.LackedMemory() && !s.Virtual {
@@ -58,6 +60,23 @@ func (s screen) writeNextStep() {
 		r := s.Recommend(s.card)
 		s.writeLine("next", jobspec.FormatRun(r.AllocatorCap, r.Env, s.job.Command...))
 	}
+}
+
+// writeResultOfOwnCap is for a command that has set its cap itself, with fleetctl run. It says whether that was enough,
+// and reports whether it did. Another fleetctl run in front of such a command would make no sense.
+func (s screen) writeResultOfOwnCap() bool {
+	command := s.job.Command
+	isRun := len(command) > 1 && filepath.Base(command[0]) == "fleetctl" && command[1] == "run"
+	switch {
+	case isRun && s.Outcome == measure.Passed && !s.Stopped():
+		s.writeField("result", "the job passed under the cap that fleetctl run has set")
+	case isRun && s.Outcome.LackedMemory():
+		s.writeField("result", "the job ran out of memory under the cap that fleetctl run has set; "+
+			"measure it without fleetctl run to learn what it needs")
+	default:
+		return false
+	}
+	return true
 }
 
 // batchOption matches the names that scripts give their batch size.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
@@ -13,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // varyScreen is the answer of measure --vary, as a screen or as JSON.
@@ -28,6 +30,9 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 	noun := s.variable.Noun()
 	fmt.Fprintf(w, "\n%s on %s: %s\n\n", s.job.Name(), recordedOn, s.describeRuns(s.Runs))
 	t := cli.NewTable(w)
+	for _, p := range s.Predicted {
+		t.Field(fmt.Sprintf("%s %d", noun, p.Value), describePredicted(p))
+	}
 	t.Field("largest "+noun, s.describeLargest())
 	if s.Largest > 0 && s.IsEstimate() {
 		t.Field("estimate", "about "+cli.MiB(s.Reserve)+" for the whole job")
@@ -35,6 +40,10 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 	} else if s.Largest > 0 {
 		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator",
 			cli.MiB(s.Reserve), cli.MiB(s.AllocatorCap)))
+	}
+	if times := s.Largest / s.findLargestRun(); times >= farBeyond {
+		const form = "that is %d times the largest %s that has run, so check it by a run with enough data for that"
+		t.Field("warning", fmt.Sprintf(form, times, noun))
 	}
 	if s.Largest > 0 && s.LargerStepChance > 0 {
 		t.Field("warning", "not safe for longer inputs than were recorded: "+recording.RecordLargestStep)
@@ -49,9 +58,6 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 		t.Field("best setting", fmt.Sprintf("%s=%s, but it allows no larger %s here", allocator.EnvConf, *s.Setting, noun))
 	case len(s.Cards) > 0:
 		t.Field("best setting", "the current one: no other allocator setting allows a clearly larger "+noun)
-	}
-	for _, p := range s.Predicted {
-		t.Field(fmt.Sprintf("%s %d", noun, p.Value), describePredicted(p))
 	}
 	t.Field("error", memorymodel.DescribeErrors(s.LeftOut)[0])
 	t.Fields("note", s.Notes)
@@ -126,14 +132,43 @@ func describePredicted(p vary.Predicted) string {
 	return text + "; fits " + p.Fits
 }
 
+// farBeyond is from how many times the largest run on the screen warns of a prediction.
+const farBeyond = 20
+
+// findLargestRun returns the largest value at which the job has passed.
+func (s varyScreen) findLargestRun() (largest int) {
+	runs := s.Runs
+	if s.Certified != nil {
+		runs = slices.Concat(runs, s.Certified.Runs)
+	}
+	for _, r := range runs {
+		if r.Outcome == measure.Passed {
+			largest = max(largest, r.Value)
+		}
+	}
+	return max(largest, 1)
+}
+
+// chooseValueToRun returns the largest value that was asked about and fits, or else the largest of all, with its cap.
+func (s varyScreen) chooseValueToRun() (value int, limit proto.Bytes) {
+	for _, p := range slices.Backward(s.Predicted) {
+		if p.Value < s.Largest && !p.BelowRecordings {
+			return p.Value, p.AllocatorCap
+		}
+	}
+	return s.Largest, s.AllocatorCap
+}
+
 func (s varyScreen) suggestNext() string {
 	if s.Largest == 0 {
 		return "fleetctl trace top " + jobspec.QuoteShell(s.Runs[0].Trace)
 	}
+	value, limit := s.chooseValueToRun()
+	job := s.variable.Fill(s.job.Command, value)
 	if s.IsEstimate() {
-		return "fleetctl measure -- " + jobspec.QuoteCommand(s.variable.Fill(s.job.Command, s.Largest)...) + "  # on the real card"
+		return "fleetctl measure -- " + jobspec.QuoteCommand(job...) + "  # on the real card"
 	}
-	command := jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)
+	command := jobspec.FormatRun(limit, findInheritedSettings(nil), job...)
 	if s.LargerStepChance > 0 {
 		command += "  # only if the recorded runs had your longest input"
 	}
