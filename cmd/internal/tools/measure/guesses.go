@@ -132,7 +132,8 @@ func (m *Measurement) explainDryFailure(r run) {
 	var note string
 	switch {
 	case setupError.MatchString(m.Error):
-	case m.job.isSandboxed() && m.LacksKernel():
+	case m.job.isSandboxed() && strings.Contains(m.Error, "kernels-community/"):
+		m.lacksKernel = true
 		m.downloadAdvice = "a dry run has no network, so transformers cannot download a kernel; " +
 			"turn those off with USE_HUB_KERNELS=0, here and for the real job"
 	case m.job.isSandboxed() && r.findLast(virtualgpu.Download) != "":
@@ -161,7 +162,7 @@ func (m *Measurement) explainDryFailure(r run) {
 func (m *Measurement) DownloadAdvice() string { return m.downloadAdvice }
 
 // LacksKernel reports whether the job has failed because transformers could not download a kernel.
-func (m *Measurement) LacksKernel() bool { return strings.Contains(m.Error, "kernels-community/") }
+func (m *Measurement) LacksKernel() bool { return m.lacksKernel }
 
 // findBlamedLine returns a line at which a made-up value may have made the job fail; "" if none reaches the failure.
 func (f dryRunFindings) findBlamedLine() string {

@@ -70,6 +70,7 @@ type source struct {
 	doubted bool
 	// downloadAdvice is set if it has failed for lack of a known download.
 	downloadAdvice string
+	lacksKernel    bool
 	partial        bool // a process used a GPU and is not among the Needs
 }
 
