@@ -38,8 +38,8 @@ func protectOtherTeams(view registry.View, r SubmitRequest, spec *matrix.Spec, e
 	}
 }
 
-// differsBeyondLimits reports whether two variants differ in a parameter that is no upper limit, neither of a new matrix
-// nor of an earlier one. A request that names no value for an upper limit gets the largest, and not the first.
+// differsBeyondLimits reports whether two variants differ in a parameter that is no upper limit, neither of a new
+// matrix nor of an earlier one. A request that names no value for an upper limit gets the largest, and not the first.
 func differsBeyondLimits(view registry.View, origin proto.Origin, spec *matrix.Spec, a, b proto.Workload) bool {
 	difference := facts.Reader{View: view}.UpperLimits(origin, a.Name).Omit(variant.Difference(a, b))
 	for _, limit := range spec.UpperLimits {

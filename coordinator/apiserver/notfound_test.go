@@ -19,7 +19,8 @@ func TestUnknownPaths(t *testing.T) {
 	for _, path := range []string{"/", "/v1", "/v2/quota", "/v1/sweeps/a/b/c", "//v1//nothing"} {
 		c.request("GET", server.URL+path, "").wantProblem(t, http.StatusNotFound, api.CodeNotFound, "openapi.json")
 	}
-	c.request("POST", server.URL+"/v1/formula", "").wantProblem(t, http.StatusMethodNotAllowed, api.CodeMethodNotAllowed, "allows GET, HEAD, not POST")
+	c.request("POST", server.URL+"/v1/formula", "").
+		wantProblem(t, http.StatusMethodNotAllowed, api.CodeMethodNotAllowed, "allows GET, HEAD, not POST")
 	c.request("DELETE", server.URL+"/v1/sweeps", "").wantProblem(t, http.StatusMethodNotAllowed, api.CodeMethodNotAllowed, "POST")
 	if got := c.request("GET", server.URL+"//v1/./sweeps", ""); got.status != http.StatusOK { // through a redirect
 		t.Errorf("%+v", got)

@@ -107,8 +107,9 @@ func merge(query, more url.Values) url.Values {
 }
 
 var (
-	shownVerdict = regexp.MustCompile(`<strong>(Trusted: yes|Trusted: yes, but simulated, so not for production|Trusted: no)\.`)
-	shownAmount  = regexp.MustCompile(`data-bytes="(\d+)"`)
+	shownVerdict = regexp.MustCompile(
+		`<strong>(Trusted: yes|Trusted: yes, but simulated, so not for production|Trusted: no)\.`)
+	shownAmount = regexp.MustCompile(`data-bytes="(\d+)"`)
 )
 
 // compare holds a part of a page to what the API has answered: an amount, or an error.

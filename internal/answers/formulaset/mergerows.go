@@ -12,7 +12,8 @@ import (
 const (
 	// mergeWithin is how far one line may lie above each of the rows that it replaces.
 	mergeWithin = 0.01
-	// pointsPerAxis is at how many lengths and batch sizes of a row a line is fitted to it. Rows are smooth, so a few do.
+	// pointsPerAxis is at how many lengths and batch sizes of a row a line is fitted to it. Rows are smooth, so a
+	// few do.
 	pointsPerAxis = 5
 )
 

@@ -11,7 +11,8 @@ func rowOf(lengths, batches proto.Range, factors ...float64) proto.Coefficients 
 	c := proto.Coefficients{Target: proto.TargetReserve, Domain: proto.Domain{SeqLen: lengths, Batch: batches}}
 	c.Checked = &proto.Checked{Verdict: proto.CheckPassed, Runs: 4, RunsInDomain: 1}
 	for i, factor := range factors {
-		c.Terms = append(c.Terms, proto.Term{Name: []string{"fixed", "BL", "BL2"}[i], Value: factor * float64(proto.MiB)})
+		c.Terms = append(c.Terms,
+			proto.Term{Name: []string{"fixed", "BL", "BL2"}[i], Value: factor * float64(proto.MiB)})
 	}
 	return c
 }

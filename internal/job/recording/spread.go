@@ -69,7 +69,8 @@ func (s *Spread) describeLargerStep() string {
 	if s.Generates {
 		return generationWarning
 	}
-	return fmt.Sprintf("%d %s of varying size do not show the largest one. With random inputs, a run of %d steps has a larger one with a probability of %d %%, "+
+	return fmt.Sprintf("%d %s of varying size do not show the largest one. With random inputs, "+
+		"a run of %d steps has a larger one with a probability of %d %%, "+
 		"and may then run out of memory. Unless this run had all your inputs or your largest batch, %s",
 		s.Steps, cmp.Or(s.phase, "steps"), s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
 }

@@ -55,8 +55,8 @@ func TestEnumeratedValuesStay(t *testing.T) {
 }
 
 // notEnumerated are types that appear in no JSON that users read, and JSON fields that hold names or sentences.
-var notEnumerated = strings.Fields(`upper_limits outcome.Where runtable.Reason sim.Fault recovery.Work devfleet.AgentKind
-	recorder.State registry.Feature virtualgpu.Kind virtualgpu.Values
+var notEnumerated = strings.Fields(`outcome.Where runtable.Reason sim.Fault recovery.Work devfleet.AgentKind
+	recorder.State registry.Feature virtualgpu.Kind virtualgpu.Values upper_limits
 	advice args asked batch bucket card_name cell checksum command content_hash description driver env file fits_why
 	function gpu id jobs loopback_host name parameter patchType path region signal stem subject title torch value
 	workload`)

@@ -137,7 +137,8 @@ func (m *Measurement) explainDryFailure(r run) {
 		m.downloadAdvice = "a dry run has no network, so transformers cannot download a kernel; " +
 			"turn those off with USE_HUB_KERNELS=0, here and for the real job"
 	case m.job.isSandboxed() && r.findLast(virtualgpu.Download) != "":
-		m.downloadAdvice = "a dry run has no network, so download this first: hf download " + r.findLast(virtualgpu.Download)
+		m.downloadAdvice = "a dry run has no network, so download this first: hf download " +
+			r.findLast(virtualgpu.Download)
 	case m.job.isSandboxed() && networkError.MatchString(m.Error):
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
 	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too
@@ -158,7 +159,8 @@ func (m *Measurement) explainDryFailure(r run) {
 	m.doubted = note != ""
 }
 
-// DownloadAdvice says what to do about a dry run that has failed for lack of a known download. It is empty for any other.
+// DownloadAdvice says what to do about a dry run that has failed for lack of a known download. It is empty for
+// any other.
 func (m *Measurement) DownloadAdvice() string { return m.downloadAdvice }
 
 // LacksKernel reports whether the job has failed because transformers could not download a kernel.

@@ -30,7 +30,8 @@ type Options struct {
 	Output string
 	// NoStacks leaves out the Python stacks of allocations.
 	NoStacks bool
-	// OtherSize, if set, is a dry run of the same job at another size. Its test runs are not repeated if they cover this one.
+	// OtherSize, if set, is a dry run of the same job at another size. Its test runs are not repeated if they
+	// cover this one.
 	OtherSize *Measurement
 }
 

@@ -50,7 +50,8 @@ func (k *Knowledge) findUnusedAxes(withSingleSizes bool) UnusedAxes {
 	hasSeveralBatches := k.Summary.Domain.Batch[0] < k.Summary.Domain.Batch[1]
 	return UnusedAxes{
 		Length: k.isSameWithin(withSingleSizes, func(f *Fact) Size { return Size{Batch: f.Batch} }),
-		Batch:  hasSeveralBatches && k.isSameWithin(withSingleSizes, func(f *Fact) Size { return Size{SeqLen: f.SeqLen} }),
+		Batch: hasSeveralBatches &&
+			k.isSameWithin(withSingleSizes, func(f *Fact) Size { return Size{SeqLen: f.SeqLen} }),
 	}
 }
 

@@ -71,7 +71,8 @@ func Judge(v registry.View, r Reports, ask Asker) (registry.Suspicion, bool) {
 	if err != nil {
 		a.Subject = completeSubject(q, ask)
 	}
-	s.Cell = proto.Cell{Workload: proto.Workload{Name: a.Workload, Params: a.SweptParams()}, GPU: a.GPU, Driver: a.Driver,
+	s.Cell = proto.Cell{Workload: proto.Workload{Name: a.Workload, Params: a.SweptParams()},
+		GPU: a.GPU, Driver: a.Driver,
 		SeqLen: q.SeqLen, Batch: q.Batch, ChunkSize: a.ChunkSize, Env: a.Env,
 		QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 	if gpu := FindGPU(v, &s); gpu != nil { // the answer may have come from another version

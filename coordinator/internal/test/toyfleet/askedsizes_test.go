@@ -118,7 +118,8 @@ func TestAMeasuredSizeTakesTheParametersThatItsQuestionLeavesOut(t *testing.T) {
 		t.Errorf("the cell has %s", got)
 	}
 
-	if _, err := r.submitQuestion(withParam(toyQuestion(50, 1), "width", "9")); !answer.IsRefusal(err, answer.Ambiguous) {
+	withWidth := withParam(toyQuestion(50, 1), "width", "9")
+	if _, err := r.submitQuestion(withWidth); !answer.IsRefusal(err, answer.Ambiguous) {
 		t.Errorf("a question that names none of two depths gives %v", err)
 	}
 }

@@ -49,7 +49,8 @@ func submitWithLimits(r *Rig, name, axes, limits string) coordinator.SubmitReply
 	r.T.Helper()
 	const form = "apiVersion: oomfleet/v1\nname: %s\nworkload: {name: %q, upper_limits: [%s]}\naxes: {%s}"
 	source := fmt.Sprintf(form, name, Workload, limits, axes)
-	reply, err := r.Leader.Submit(r.T.Context(), coordinator.SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	reply, err := r.Leader.Submit(r.T.Context(),
+		coordinator.SubmitRequest{Source: source, Origin: proto.OriginSimulated})
 	r.Must(err)
 	return reply
 }
@@ -79,7 +80,8 @@ func askForParams(r *Rig, length int, pairs string) (answer.Recommendation, erro
 
 func findFormulas(r *Rig, pairs string, env map[string]string) *formulalookup.Found {
 	r.T.Helper()
-	request := formulalookup.Request{Workload: Workload, Params: paramsOf(pairs), Origin: proto.OriginSimulated, Env: env}
+	request := formulalookup.Request{Workload: Workload, Params: paramsOf(pairs),
+		Origin: proto.OriginSimulated, Env: env}
 	request.Targets = []string{proto.TargetCap}
 	found, err := formulalookup.Find(r.FullAdviser(), request, nil)
 	r.Must(err)
@@ -124,7 +126,8 @@ func TestASmallerValueOfAnUpperLimitGetsTheNextLargerAnswer(t *testing.T) {
 	}
 	for asked, swept := range map[int]int{1: 12, 6: 12, 12: 12, 13: 48, 30: 48, 48: 48} {
 		a := wantLimit(r, fmt.Sprint("new_tokens=", asked), swept)
-		if tokensOf(a.Params) != asked || a.UpperLimits["new_tokens"] != swept || (a.Quota == largest.Quota) != (swept == 48) {
+		if tokensOf(a.Params) != asked || a.UpperLimits["new_tokens"] != swept ||
+			(a.Quota == largest.Quota) != (swept == 48) {
 			t.Errorf("%d tokens get %s for %v, with the limits %v", asked, a.Quota, a.Params, a.UpperLimits)
 		}
 	}
@@ -183,7 +186,9 @@ func TestOtherParametersBesideAnUpperLimitMustStillBeNamed(t *testing.T) {
 func TestASmallerValueThatNeedsMoreEndsTheTrustOfSmallerValues(t *testing.T) {
 	t.Parallel()
 	r := newWritingRig(t, 1000)
-	r.Toy.ForParams = func(params map[string]string) proto.Bytes { return proto.Bytes(96-tokensOf(params)) * 2 * proto.MiB }
+	r.Toy.ForParams = func(params map[string]string) proto.Bytes {
+		return proto.Bytes(96-tokensOf(params)) * 2 * proto.MiB
+	}
 	sweepLimit(r, "a", "seq_len: [32, 48], params: {new_tokens: 48}")
 
 	wantLimit(r, "new_tokens=30", 48, warning.SmallerNeedsMore)

@@ -19,7 +19,8 @@ import (
 const maxGuessesShown = 3
 
 // howToTryCap ends the refusals of those who try that in another way.
-const howToTryCap = "to try a cap without a GPU, use `fleetctl measure --no-gpu --gpu CARD -- fleetctl run --cap CAP -- COMMAND`"
+const howToTryCap = "to try a cap without a GPU, use " +
+	"`fleetctl measure --no-gpu --gpu CARD -- fleetctl run --cap CAP -- COMMAND`"
 
 type dryRunFlags struct {
 	noGPU, noSandbox, fillUp bool

@@ -31,8 +31,8 @@ func (f *varyFlags) used() bool { return len(f.variables)+len(f.predict)+len(f.c
 func (f *varyFlags) parse(command []string) (v vary.Variable, q vary.Question, err error) {
 	switch {
 	case len(f.variables) == 0:
-		return v, q, exitcode.Usagef("--predict and --cap need --vary; to run a job under a cap, use `fleetctl run --cap`; " +
-			howToTryCap)
+		return v, q, exitcode.Usagef("--predict and --cap need --vary; to run a job under a cap, " +
+			"use `fleetctl run --cap`; " + howToTryCap)
 	case len(f.variables) > 1:
 		return v, q, exitcode.Usagef("give --vary once; to vary both length and batch size, record the runs and use `fleetctl program build`")
 	case slices.ContainsFunc(f.predict, func(n int) bool { return n < 1 || n > vary.MaxValue }):
