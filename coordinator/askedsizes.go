@@ -11,8 +11,10 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/inventory"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobs/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -46,9 +48,27 @@ func (c *Coordinator) submitQuestion(ctx context.Context, q answer.Question, by 
 	}
 
 	c.awaitVersions(ctx)
-	reply, err := c.addAskedSizes(ctx, plan.Origin, slices.Concat(versions...), online, by)
+	complete := func(sweep *registry.AddSweep) {
+		sweep.By = by
+		sweep.Reported.Limit = c.findTrustedLimit(ctx, plan.Origin, sweep.Cells[0])
+	}
+	reply, err := c.addAskedSizes(ctx, plan.Origin, slices.Concat(versions...), online, complete)
 	reply.Notices = asked.Notices
 	return reply, err
+}
+
+// findTrustedLimit returns the cap that the fleet vouches for at a cell's size, or 0 if it vouches for none. It leaves
+// out the margin for other orders of the job's inputs, which the cell's runs do not have.
+//
+// With a limit, the size is treated like a reported one. If the agents watch the job, it runs without an anchor, which
+// would be a fresh run and end the warm interpreter. Only if it needs more does a spot check look at the old sizes.
+func (c *Coordinator) findTrustedLimit(ctx context.Context, origin proto.Origin, cell proto.Cell) proto.Bytes {
+	q := questionAbout(origin, cell, cell.SeqLen, cell.Batch)
+	a, err := c.answerWith(ctx, (*quota.Index)(&c.catchUp.index), c.registry.View(), q)
+	if err != nil || !a.Trusted {
+		return 0
+	}
+	return a.AllocatorCap - sizing.Margins(a.Margins).Total(sizing.InputOrders)
 }
 
 // openFleet returns the facts as they are now, with the GPUs that the fleet knows.
@@ -61,9 +81,10 @@ func (c *Coordinator) openFleet(online []proto.AgentInfo) *parts.Fleet {
 	return fleet
 }
 
-// addAskedSizes commits a sweep for each of some cells that needs a run.
+// addAskedSizes commits a sweep for each of some cells that needs a run. complete may add to each before that.
 func (c *Coordinator) addAskedSizes(
-	ctx context.Context, origin proto.Origin, cells []proto.Cell, online []proto.AgentInfo, by string,
+	ctx context.Context, origin proto.Origin, cells []proto.Cell, online []proto.AgentInfo,
+	complete func(*registry.AddSweep),
 ) (SubmitReply, error) {
 	fleet := c.openFleet(online)
 	all := SubmitReply{Origin: origin, Index: fleet.View.AppliedIndex}
@@ -76,9 +97,9 @@ func (c *Coordinator) addAskedSizes(
 		}
 
 		sweep := planAskedSweep(origin, cell)
-		sweep.By = by
 		sweep.Remeasure = isOutdated
 		sweep.KeepVariation = isOutdated
+		complete(&sweep)
 
 		// While the cell is in work, whoever asks again gets the same sweep. One that has failed needs a new one.
 		reply, err := c.add(ctx, sweep, record != nil && record.Settled != nil)
@@ -157,6 +178,6 @@ func (t *reportTerm) followRollout(ctx context.Context, due jobstatus.SizesToFol
 	}
 
 	versions := forKnownVersions(t.registry.View(), due.Origin, due.Cells, online)
-	_, err := t.addAskedSizes(ctx, due.Origin, slices.Concat(versions...), online, "")
+	_, err := t.addAskedSizes(ctx, due.Origin, slices.Concat(versions...), online, func(*registry.AddSweep) {})
 	return err
 }

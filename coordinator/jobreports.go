@@ -124,26 +124,30 @@ func (t *reportTerm) judge(ctx context.Context) {
 }
 
 // answer returns what the API would. Without the trace store, it is an estimate.
-func (t *reportTerm) answer(
-	ctx context.Context, v registry.View, q answer.Question,
+func (t *reportTerm) answer(ctx context.Context, v registry.View, q answer.Question) (answer.Recommendation, error) {
+	return t.answerWith(ctx, &t.index, v, q)
+}
+
+func (c *Coordinator) answerWith(
+	ctx context.Context, index *quota.Index, v registry.View, q answer.Question,
 ) (a answer.Recommendation, err error) {
 	ctx, cancel := context.WithTimeout(ctx, questionTime)
 	defer cancel()
-	programs := t.Programs()
-	adviser := quota.Adviser{View: v, Index: &t.index, Now: t.now(), Stop: func() bool { return ctx.Err() != nil }}
+	programs := c.Programs()
+	adviser := quota.Adviser{View: v, Index: index, Now: c.now(), Stop: func() bool { return ctx.Err() != nil }}
 	adviser.Agents = sync.OnceValue(func() []proto.AgentInfo {
-		return inventory.List(v, inventory.LastOnline(v), nil, t.now())
+		return inventory.List(v, inventory.LastOnline(v), nil, c.now())
 	})
 	adviser.Library = quota.Library{
 		Answers: &programs.Answers,
 		Family: func(digest proto.Digest) (*allocator.Family, error) {
-			return programs.Family(ctx, t.traces, digest)
+			return programs.Family(ctx, c.traces, digest)
 		},
 		Recording: func(digest proto.Digest) (*allocator.Program, error) {
-			return programs.Recording(ctx, t.traces, digest)
+			return programs.Recording(ctx, c.traces, digest)
 		},
 	}
-	err = t.panics.Do(recovery.Replay, "a backup (fleetctl cluster backup)", func() (err error) {
+	err = c.panics.Do(recovery.Replay, "a backup (fleetctl cluster backup)", func() (err error) {
 		a, err = adviser.Recommend(q)
 		return err
 	})

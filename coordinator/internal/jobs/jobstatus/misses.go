@@ -56,7 +56,7 @@ func FindFollowUp(v registry.View, sweep *registry.Sweep) (f apitypes.FollowUp) 
 // what else of its job is out of date. The operator's request is for that too.
 func IsCatchUpDue(v registry.View, sweep *registry.Sweep, statuses []Status) bool {
 	isOfOperator := !sweep.Reported.Automatic && sweep.Reported.Limit > 0 && sweep.Rollout.Trigger.Of == ""
-	if !isOfOperator || sweep.Cancelled {
+	if !isOfOperator || sweep.Cancelled || sweep.HasTrigger(registry.TriggerQuestion) {
 		return false
 	}
 	if sweep.Reported.Ended == 0 {

@@ -2,6 +2,7 @@ package toyfleet
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -326,4 +328,79 @@ func TestAMeasuredSizeThatHasCrashedIsTriedAgain(t *testing.T) {
 	r.Toy.Spoil = nil
 	r.measure(q)
 	r.wantTested(q)
+}
+
+func TestAnyValueOfAnUpperLimitIsMeasuredExactly(t *testing.T) {
+	t.Parallel()
+	r := newWritingRig(t, 1000)
+	sweepLimit(r, "a", "seq_len: [32, 48], params: {new_tokens: [48]}")
+	swept := wantLimit(r, "new_tokens=30", 48)
+
+	for _, tokens := range []int{30, 100} {
+		q := withParam(toyQuestion(44, 1), "new_tokens", fmt.Sprint(tokens))
+		if a := r.measure(q); tokensOf(a.SweptParams()) != tokens {
+			t.Errorf("%d tokens get the answer for %v", tokens, a.SweptParams())
+		}
+		r.wantTested(q)
+	}
+
+	// Neither takes the place of the swept value at other sizes, or for a question that names none.
+	if after := wantLimit(r, "new_tokens=30", 48); after.Quota != swept.Quota {
+		t.Errorf("the quota at another size went from %s to %s", swept.Quota, after.Quota)
+	}
+	if a := r.measure(toyQuestion(44, 1)); tokensOf(a.Params) != 48 {
+		t.Errorf("a question that names no value is measured with %v", a.Params)
+	}
+}
+
+// newWatchedToyRig has a job whose agent watches its files.
+func newWatchedToyRig(t *testing.T, more string) *Rig {
+	r := NewToyRig(t, sim.Driver)
+	r.Install(SmallScript)
+	r.SweepToy(Matrix{Name: "a", Axes: shortMatrix.Axes, More: more})
+	r.RestLong()
+	return r
+}
+
+func TestATrustedSizeOfAWatchedJobRunsOldSizesOnlyIfItNeedsMore(t *testing.T) {
+	t.Parallel()
+	r := newWatchedToyRig(t, "")
+	listLengths := func(q answer.Question) []int {
+		r.Toy.Runs = nil
+		r.measure(q)
+		r.RestLong()
+		return lists.Distinct(r.Toy.Runs, func(run *Run) int { return run.Cell.SeqLen })
+	}
+
+	if ran := listLengths(toyQuestion(51, 1)); !slices.Equal(ran, []int{51}) {
+		t.Errorf("the lengths %v ran for a trusted size", ran)
+	}
+
+	r.Toy.Weights += proto.GiB
+	if ran := listLengths(toyQuestion(53, 1)); !slices.Contains(ran, 64) {
+		t.Errorf("only the lengths %v ran after the job had grown", ran)
+	}
+	r.Survey("after the job has grown", LengthsBetween(40, 64, 3))
+}
+
+func TestMeasuredSizesFollowAChangedJob(t *testing.T) {
+	t.Parallel()
+	r := newWatchedToyRig(t, WithPolicy)
+	asked := []answer.Question{toyQuestion(90, 1), withParam(toyQuestion(50, 1), "depth", "3")}
+	for _, q := range asked {
+		r.measure(q)
+	}
+
+	for _, more := range []proto.Bytes{0, proto.GiB} { // the first edit changes only a comment
+		r.Toy.Weights += more
+		r.Install(fmt.Sprint(SmallScript, "#", more))
+		r.RestLong()
+		for _, q := range asked {
+			r.wantTested(q)
+			if a := r.measure(q); a.Boundary < r.Toy.Weights {
+				t.Errorf("%+v has the boundary %s", q, a.Boundary)
+			}
+		}
+		r.wantFinding()
+	}
 }
