@@ -97,6 +97,7 @@ func (c *Coordinator) addAskedSizes(
 		}
 
 		sweep := planAskedSweep(origin, cell)
+		sweep.RecordAll = !fleet.View.HasMatrixOf(record) // in a matrix's cell, that would mark its job as changed
 		sweep.Remeasure = isOutdated
 		sweep.KeepVariation = isOutdated
 		complete(&sweep)
@@ -120,7 +121,7 @@ func (c *Coordinator) addAskedSizes(
 	return all, nil
 }
 
-// planAskedSweep returns a sweep that records a cell and tests its boundary. It makes no runs at other sizes.
+// planAskedSweep returns a sweep that tests a cell's boundary. It makes no runs at other sizes.
 func planAskedSweep(origin proto.Origin, cell proto.Cell) registry.AddSweep {
 	asked := matrix.Expansion{
 		Name:   askedSweepName,
@@ -128,14 +129,13 @@ func planAskedSweep(origin proto.Origin, cell proto.Cell) registry.AddSweep {
 		Cells:  []proto.Cell{cell},
 	}
 	return registry.AddSweep{
-		ID:        rollout.SweepID(origin, &asked),
-		Name:      asked.Name,
-		Origin:    origin,
-		Search:    asked.Search,
-		Cells:     asked.Cells,
-		Rollout:   &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerQuestion}},
-		RecordAll: true,
-		Reported:  &registry.ReportedSize{},
+		ID:       rollout.SweepID(origin, &asked),
+		Name:     asked.Name,
+		Origin:   origin,
+		Search:   asked.Search,
+		Cells:    asked.Cells,
+		Rollout:  &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerQuestion}},
+		Reported: &registry.ReportedSize{},
 	}
 }
 

@@ -76,7 +76,10 @@ func sortCells(v registry.View, d Deployment, earlier proto.Workload, records []
 		switch {
 		case HasResult(r):
 		case r.Settled == nil && r.RecordsItself:
-			cells.Unrecorded = append(cells.Unrecorded, r)
+			// A single size records itself too, whether or not its job has changed, and a matrix may join it meanwhile.
+			if !v.Sweeps[r.Sweeps[0]].IsForReport() || hadResult[placeOf(r.Cell)] {
+				cells.Unrecorded = append(cells.Unrecorded, r)
+			}
 		case r.State() == proto.CellFailed && hadResult[placeOf(r.Cell)]:
 			cells.Crashed = append(cells.Crashed, r)
 		}

@@ -89,7 +89,7 @@ func (s ReportedSize) Sweep(v registry.View, reported registry.ReportedSize) reg
 		Search:    search,
 		Cells:     []proto.Cell{s.Cell},
 		Rollout:   &proto.Rollout{Trigger: &trigger},
-		RecordAll: true,
+		RecordAll: !s.IsInUse || !v.HasMatrixOf(record), // in a matrix's cell, that marks its job as changed
 		Reported:  &reported,
 	}
 }

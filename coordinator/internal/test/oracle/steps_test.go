@@ -199,7 +199,8 @@ func (o *oracle) measureOne() string {
 	o.tell(fmt.Sprintf("%v is asked for with --measure", asked))
 
 	_, err := o.Leader.Submit(o.T.Context(), coordinator.SubmitRequest{Question: new(asked.asQuota())})
-	if !answer.IsRefusal(err, answer.NotCovered) { // no agent may be there
+	lacksAgent := answer.IsRefusal(err, answer.NotCovered)
+	if !lacksAgent && !errors.Is(err, registry.ErrOldMember) {
 		o.Must(err)
 	}
 	return ""

@@ -404,3 +404,23 @@ func TestMeasuredSizesFollowAChangedJob(t *testing.T) {
 		r.wantFinding()
 	}
 }
+
+func TestASizeThatAMatrixSharesDoesNotMarkItsJobAsChanged(t *testing.T) {
+	t.Parallel()
+	r := newWatchedToyRig(t, "")
+	r.AfterCommand = func(registry.Command, registry.View) { r.wantTested(toyQuestion(40, 1)) }
+	wantTrusted := func() { r.WantTrusted("while both wait", LengthsBetween(41, 63, 11)) }
+
+	r.SubmitToy(Matrix{Name: "before", Axes: "seq_len: 70", Search: "checks: 0"})
+	for _, length := range []int{70, 80} {
+		_, err := r.submitQuestion(toyQuestion(length, 1))
+		r.Must(err)
+	}
+	wantTrusted()
+
+	r.SubmitToy(Matrix{Name: "after", Axes: "seq_len: 80", Search: "checks: 0"})
+	wantTrusted()
+	r.Settle()
+	r.wantTested(toyQuestion(70, 1))
+	r.wantTested(toyQuestion(80, 1))
+}
