@@ -25,7 +25,9 @@ func TestNothingIsWrittenBesideACoordinatorThatIsTooOld(t *testing.T) {
 		if l == old {
 			l.Transfer(patient(t)) //nolint:errcheck // the next look tries again
 		}
-		return l != old && strings.Contains(l.trouble(), advice)
+
+		// Its trouble may be from when it followed the old one, so it must also have heard from that as its leader.
+		return l != old && strings.Contains(l.trouble(), advice) && l.checkPeers(patient(t)) != nil
 	})
 	l := leader(t, nodes...)
 	if _, err := l.Propose(patient(t), sweep("a", 1)); !errors.Is(err, registry.ErrOldMember) {
