@@ -52,9 +52,15 @@ func FindHiddenGrowth(cell proto.Cell, steps *proto.Steps) HiddenGrowth {
 // shortening is what a sweep's arguments may have done to a job in one cell.
 type shortening struct {
 	batch int
-	// ownNumbers are those in the real job's arguments that hold in a sweep too, without the batch size.
-	ownNumbers []int
-	arguments  []sweepArgument
+	// own are the real job's arguments that hold in a sweep too.
+	own       []ownArgument
+	arguments []sweepArgument
+}
+
+// ownArgument is one of the real job's. Its numbers leave out the batch size.
+type ownArgument struct {
+	text    string
+	numbers []int
 }
 
 // sweepArgument is one that does more than to pad or to move the output.
@@ -70,7 +76,13 @@ type sweepArgument struct {
 var (
 	paddingName = lazyregexp.New(`(?i)(^|[^a-z])pad(ded|ding)?([^a-z]|$)`)
 	minimumName = lazyregexp.New(`(?i)(^|[^a-z])min([^a-z]|$)`)
+	tokensName  = lazyregexp.New(`(?i)token|len|new`)
+	stepsName   = lazyregexp.New(`(?i)step|iter`)
 )
+
+// leastTellingNumber is the least that a job's arguments are unlikely to have by chance. Many have a smaller one for
+// their beams, epochs or workers, and a loop that is cut short for a sweep has few steps too.
+const leastTellingNumber = 20
 
 func newShortening(cell proto.Cell, loops []proto.Loop) shortening {
 	text, _ := cell.Workload.Command()
@@ -79,9 +91,10 @@ func newShortening(cell proto.Cell, loops []proto.Loop) shortening {
 
 	var ownValues []string
 	for _, kept := range compared.Kept {
-		ownValues = append(ownValues, lists.Keep(kept.Values, func(value string) bool { return value != "{batch}" })...)
+		values := lists.Keep(kept.Values, func(value string) bool { return value != "{batch}" })
+		ownValues = append(ownValues, values...)
+		s.own = append(s.own, ownArgument{text: kept.String(), numbers: readNumbers(values, cell)})
 	}
-	s.ownNumbers = readNumbers(ownValues, cell)
 	isOwnPlaceholder := func(value string) bool {
 		return strings.HasPrefix(value, "{") && slices.Contains(ownValues, value)
 	}
@@ -119,8 +132,12 @@ func readNumbers(values []string, cell proto.Cell) (numbers []int) {
 
 // findSuspect returns the argument that has most likely set the length of a rising loop, if any may have.
 func (s shortening) findSuspect(rising proto.Loop) (suspect HiddenGrowth) {
-	isNamedByJob := slices.ContainsFunc(s.ownNumbers, func(number int) bool { return isLengthOf(rising, number) })
-	for _, argument := range s.arguments {
+	isNamedByJob := slices.ContainsFunc(s.own, func(own ownArgument) bool { return own.givesLengthOf(rising) })
+
+	// Of two arguments with the loop's length, the one that nothing else accounts for is to blame.
+	unexplained := lists.Keep(s.arguments, func(a sweepArgument) bool { return !a.isOfSteadyLoop })
+	explained := lists.Keep(s.arguments, func(a sweepArgument) bool { return a.isOfSteadyLoop })
+	for _, argument := range slices.Concat(unexplained, explained) {
 		hasLength := slices.ContainsFunc(argument.numbers, func(number int) bool {
 			return isLengthOf(rising, number) || (!rising.WritesTokens && s.countsInputsOf(rising, number))
 		})
@@ -136,6 +153,17 @@ func (s shortening) findSuspect(rising proto.Loop) (suspect HiddenGrowth) {
 		}
 	}
 	return suspect
+}
+
+// givesLengthOf reports whether the argument has a loop's length, and not just by chance.
+func (a ownArgument) givesLengthOf(l proto.Loop) bool {
+	name := stepsName()
+	if l.WritesTokens {
+		name = tokensName()
+	}
+	return slices.ContainsFunc(a.numbers, func(number int) bool {
+		return isLengthOf(l, number) && (number >= leastTellingNumber || name.MatchString(a.text))
+	})
 }
 
 // isLengthOf reports whether a number gives a loop its length. One more step may read the prompt, or warm up.

@@ -29,6 +29,7 @@ func TestWhichArgumentsForASweepHideGrowth(t *testing.T) {
 		{"--tokens {n} sweep: --force-length {n}", loops{tokens(12), steady(2)}, "", false},
 		{"--tokens 48 sweep: --min_new_tokens=48", loops{tokens(48), steady(2)}, "", false},
 		{"--tokens 48 sweep: --tokens 48 --limit 2", loops{tokens(48), steady(2)}, "", false},
+		{"-n 48 sweep: --no-upload", loops{tokens(48), steady(2)}, "", false},
 		{"--max-length 304 sweep: --quick", loops{tokens(48), steady(2)}, "", false},
 		{"--tokens {seq_len} sweep: --quick", loops{tokens(256), steady(2)}, "", false},
 		{"--tokens 48 --limit 2", loops{tokens(48), rising(2)}, "", false},
@@ -40,6 +41,9 @@ func TestWhichArgumentsForASweepHideGrowth(t *testing.T) {
 		{"sweep: --max-length 260", loops{tokens(4), steady(8)}, "--max-length 260", true},
 		{"--beams 4 sweep: --limit 4 --tokens 4", loops{tokens(4), steady(4)}, "--tokens 4", true},
 		{"--tokens 64 sweep: --quick", loops{tokens(4), steady(8)}, "--quick", false},
+		{"--tokens 200 --prompts 3 sweep: --quick", loops{tokens(4), steady(3)}, "--quick", false},
+		{"--tokens 200 --beams 4 sweep: --quick", loops{tokens(4), steady(8)}, "--quick", false},
+		{"--beams 4 sweep: --tokens 4", loops{tokens(4), steady(8)}, "--tokens 4", true},
 		{"--batch {batch} sweep: --config short.yaml", loops{tokens(8), steady(8)}, "--config short.yaml", false},
 		{"--tokens 500 sweep: --limit 2 --tokens 20", loops{tokens(9), steady(2)}, "--tokens 20", false},
 
