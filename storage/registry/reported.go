@@ -90,7 +90,9 @@ func (v View) IsOnlyReported(r *Record) bool {
 }
 
 // HasMatrixOf reports whether a matrix has asked for a cell. The record may be nil.
-func (v View) HasMatrixOf(r *Record) bool { return r != nil && len(r.Sweeps) > 0 && !v.IsOnlyReported(r) }
+func (v View) HasMatrixOf(r *Record) bool {
+	return r != nil && len(r.Sweeps) > 0 && !v.IsOnlyReported(r)
+}
 
 // HasVersionOf reports whether a GPU of a cell's model and driver may still have its version of the job.
 func (v View) HasVersionOf(r *Record) bool {
