@@ -86,8 +86,9 @@ func BenchmarkMeasure(b *testing.B) {
 	const card = "RTX 5090"
 	python := torchtest.CUDAPython(b)
 	program := filepath.Join(built, "fleetctl")
-	fleet := startForBenchmark(b, Config{Binary: program, DataDir: b.TempDir(), Agent: AgentVirtual, Agents: 1,
-		AgentArgs: []string{"--gpu", card, "--python", python, "--command", "job=python " + job + " {seq_len} {batch}"}})
+	flags := []string{"--gpu", card, "--python", python, "--command", "job=python " + job + " {seq_len} {batch}"}
+	fleet := startForBenchmark(b,
+		Config{Binary: program, DataDir: b.TempDir(), Agent: AgentVirtual, Agents: 1, AgentArgs: flags})
 	timeCommand := func(args ...string) time.Duration {
 		command := exec.CommandContext(b.Context(), program, args...)
 		command.Env = append(os.Environ(), "OOMFLEET_SERVER="+fleet.API())

@@ -41,7 +41,7 @@ func (a *app) measure(ctx context.Context, q *request, inheritsVariables bool) e
 		return client.Measure(ctx, q.Values())
 	})
 	if cli.HasCode(err, api.CodeMethodNotAllowed) {
-		return fmt.Errorf("this fleet is too old for --measure, so upgrade its coordinators or submit a matrix: %w", err)
+		return fmt.Errorf("this fleet is too old for --measure, so upgrade it or submit a matrix: %w", err)
 	}
 	if err != nil {
 		return quotaflags.Explain(a.App, err)

@@ -31,7 +31,8 @@ func (q *request) addFlags(c *cobra.Command, length, batch bool) {
 	q.command = c
 	q.Add(c, length, batch)
 	q.AddCardMemory(c)
-	c.Flags().StringVar(&q.Torch, "torch", "", "the job's version of PyTorch, like 2.6; the answer then suits that version")
+	c.Flags().StringVar(&q.Torch, "torch", "",
+		"the job's version of PyTorch, like 2.6; the answer then suits that version")
 	cli.ExplainFlag(c, &q.explain, "the boundary, the margins, the evidence and (also with --json) remedies")
 }
 

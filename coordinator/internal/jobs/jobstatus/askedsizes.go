@@ -188,5 +188,6 @@ func listFollowers(v registry.View, sweeps []*registry.Sweep, leader sweptJob) [
 // areOnlyAskedFor reports whether no cell among some has a sweep but those of sizes that were asked for.
 func areOnlyAskedFor(v registry.View, records []*registry.Record) bool {
 	isOther := func(id proto.MatrixID) bool { return !v.Sweeps[id].HasTrigger(registry.TriggerQuestion) }
-	return !slices.ContainsFunc(records, func(r *registry.Record) bool { return slices.ContainsFunc(r.Sweeps, isOther) })
+	hasOther := func(r *registry.Record) bool { return slices.ContainsFunc(r.Sweeps, isOther) }
+	return !slices.ContainsFunc(records, hasOther)
 }
