@@ -76,10 +76,13 @@ func TestHandlerMattersOnlyOnAFullCard(t *testing.T) {
 }
 
 func TestAnEstimateSaysHowMuchRoomItLeaves(t *testing.T) {
-	for total, want := range map[proto.Bytes]string{3 * proto.GiB: "% more", 32 * proto.GiB: "15 times as much"} {
+	for total, want := range map[proto.Bytes]string{3 * proto.GiB: "% more", 32 * proto.GiB: " free"} {
 		res := dryRun(t, 1000*proto.MiB, total, Hints{Guessed: []string{"a"}})
 		question := cardQuestion{Result: res, outside: 600 * proto.MiB, room: total - 600*proto.MiB}
 		text := question.describeRoom()
+		if question.hasAmpleRoom() != (total == 32*proto.GiB) {
+			t.Errorf("on a card of %v, the room is ample: %t", total, question.hasAmpleRoom())
+		}
 		free := fmt.Sprintf("leaves %d MiB", toMiB(total-res.Estimate))
 		if !strings.Contains(text, free) || !strings.HasSuffix(text, want) {
 			t.Errorf("on a card of %v: %s; want %q and %q", total, text, free, want)

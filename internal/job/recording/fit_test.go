@@ -118,7 +118,8 @@ func TestARunThatFitsOnlyUnderSomeDriversFitsBarely(t *testing.T) {
 
 // Both were recorded on a virtual GPU: one call of generate with beams, and two epochs of three batches under Trainer.
 func TestAdviceFitsTheKindOfJob(t *testing.T) {
-	for name, want := range map[string]string{"beams": "lengths of prompt and reply", "trainer": "6 steps of varying size"} {
+	wants := map[string]string{"beams": "lengths of prompt and reply", "trainer": "6 training steps of varying size"}
+	for name, want := range wants {
 		warnings := strings.Join(analyze(t, read(t, "testdata/virtual-"+name+".parquet")).Warnings, "\n")
 		if !strings.Contains(warnings, want) || strings.Contains(warnings, "sorted") {
 			t.Errorf("%s: %s", name, warnings)
