@@ -30,6 +30,10 @@ func (v View) WithLastResult(r *Record) *Record {
 // findLastResult returns the result that a record had before it was reopened, or nil. earlier are all settlements that
 // the cell has lost, also those of measurements that were replaced or retracted.
 func (r *Record) findLastResult(earlier []*Settlement) *Settlement {
+	// Cancelling a sweep that has reopened the cell says nothing against its result either.
+	for len(earlier) > 0 && earlier[len(earlier)-1].State == proto.CellCancelled {
+		earlier = earlier[:len(earlier)-1]
+	}
 	if len(earlier) == 0 {
 		return nil
 	}
@@ -39,11 +43,11 @@ func (r *Record) findLastResult(earlier []*Settlement) *Settlement {
 		return r.keepPredicted(last)
 	}
 	isResultOfTheseRuns := func(s *Settlement) bool { return s.hasResult() && s.Index > r.Runs[0].Index }
-	if r.Settled == nil && isResultOfTheseRuns(last) {
+	if isResultOfTheseRuns(last) {
 		return last
 	}
 
-	// A check run keeps its own result even if the sweeps that have joined it were cancelled.
+	// A check run keeps its own result even if the runs for the sweeps that have joined it have failed.
 	if at := slices.IndexFunc(earlier, isResultOfTheseRuns); at >= 0 && r.Check != nil {
 		return earlier[at]
 	}
@@ -53,7 +57,7 @@ func (r *Record) findLastResult(earlier []*Settlement) *Settlement {
 // keepPredicted returns the result of a reopened cell that had been predicted without a run, or nil. Its boundary
 // follows the cell's present prediction.
 func (r *Record) keepPredicted(last *Settlement) *Settlement {
-	wasPredicted := r.Settled == nil && last.State == proto.CellPredicted
+	wasPredicted := last.State == proto.CellPredicted
 	wasJoined := len(r.Sweeps) > 1 && len(r.Earlier) == 0
 	if !wasPredicted || !wasJoined {
 		return nil

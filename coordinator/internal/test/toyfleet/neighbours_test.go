@@ -72,6 +72,25 @@ func TestSubmittingAndCancellingKeepTheTrust(t *testing.T) {
 	}
 }
 
+func TestCancellingEverySweepOfAReopenedCellKeepsTheTrust(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	red := r.SweepToy(Matrix{Name: "red", Axes: "seq_len: [40, 80], batch: [1, 2]", Search: "certify: none"})
+	sizes := LengthsBetween(41, 79, 2)
+
+	for _, name := range []string{"blue", "green"} {
+		id := r.SubmitToy(Matrix{Name: name, Axes: "seq_len: [40, 44, 80], batch: [1, 2]", Search: "certify: edges"})
+		r.WantTrusted("after "+name+" was submitted", sizes)
+		for _, sweep := range []proto.MatrixID{red, id} {
+			_, err := r.Leader.Cancel(t.Context(), sweep)
+			r.Must(err)
+		}
+		r.WantTrusted("after "+name+" was cancelled", sizes)
+		r.Settle()
+		r.WantTrusted("at rest", sizes)
+	}
+}
+
 func TestASmallSweepWaitsForNoLargeOne(t *testing.T) {
 	for name, axes := range map[string]string{
 		"with the sizes of earlier check runs": `seq_len: "32..48 step 1", batch: [1, 2, 3, 4]`,
