@@ -40,7 +40,8 @@ func FellShort(shortfalls []reach.Shortfall) warning.Warning {
 	}
 	return newf(warning.FellShort, "%s, %s %s, so a real run may need far more: for the sweep, have it pad every "+
 		"input to the full length, %s, and submit its matrix again; if it never takes longer inputs, sweep only the "+
-		"lengths that it reaches", where, steps, howFar, howToPad)
+		"lengths that it reaches; if its inputs always have one size, take {seq_len} out of its command",
+		where, steps, howFar, howToPad)
 }
 
 // describeUnsettled is for a job that has trained for too few steps.

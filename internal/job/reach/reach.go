@@ -110,7 +110,17 @@ func neverComesClose(kinds []kind, k kind) bool {
 		counts := other.Trains == k.Trains || other.Tokens > 0
 		return other.writesLength() || (counts && other.mayFollowLength())
 	}
-	return k.measureTokens() > 0 && !slices.ContainsFunc(kinds, mayFollow)
+	return k.measureTokens() > 0 && !slices.ContainsFunc(kinds, mayFollow) && !decodesSignal(kinds, k)
+}
+
+// decodesSignal reports whether a kind writes tokens for what an encoder has made of a sound or an image. The length is
+// then that of the encoder's input, which is judged by itself, and says nothing of the few tokens that start a reply.
+func decodesSignal(kinds []kind, k kind) bool {
+	isOfFloats := func(input proto.StepInput) bool { return !input.IsInteger }
+	encodesSignal := func(other kind) bool {
+		return !other.Trains && other.Tokens == 0 && len(other.Inputs) > 0 && isOfFloats(other.Inputs[0])
+	}
+	return k.Tokens > 0 && slices.ContainsFunc(k.Inputs, isOfFloats) && slices.ContainsFunc(kinds, encodesSignal)
 }
 
 // sampleRoom is how many times a sample must fit into a training step, since attention grows faster than the length.

@@ -204,3 +204,26 @@ func TestABatchThatTheDataCannotFill(t *testing.T) {
 		}
 	}
 }
+
+func TestADecodersFirstTokensAreNotTheLengthOfASound(t *testing.T) {
+	// Whisper pads each clip to 3,000 frames, and starts each reply with four tokens. The length is in seconds.
+	sound := withInput(proto.StepKind{Module: "Encoder", Count: 2}, []int{16, 80, 3000})
+	text := tokens(false, 2, 12, false)
+	text.Module = "Encoder"
+	prompt := writing(tokens(false, 2, 4, false), 8)
+	decoder := withInput(prompt, []int{16, 1500, 384})
+
+	for name, c := range map[string]struct {
+		kinds []proto.StepKind
+		want  []int
+	}{
+		"a sound":                    {[]proto.StepKind{sound, decoder}, nil},
+		"a short text":               {[]proto.StepKind{text, decoder}, []int{30}},
+		"a prompt beside an encoder": {[]proto.StepKind{sound, prompt}, []int{30}},
+	} {
+		cells := sweep(func(int) []proto.StepKind { return c.kinds }, 30)
+		if got := listShortLengths(cells); !slices.Equal(got, c.want) {
+			t.Errorf("%s falls short at %v, want %v", name, got, c.want)
+		}
+	}
+}
