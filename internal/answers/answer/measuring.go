@@ -1,6 +1,8 @@
 package answer
 
 import (
+	"maps"
+
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -13,7 +15,8 @@ const worthARunPart = 10
 type Measuring struct {
 	// Command asks the same question, and has it measured first.
 	Command string `json:"command"`
-	// Saving is about by how much that would lower a trusted quota. It is 0 for one that is not trusted.
+	// Saving is about by how much that would lower a trusted quota. It is 0 for one that is not trusted, and if
+	// the quota is that of a larger upper limit, since only a run can tell what the smaller one saves.
 	Saving proto.Bytes `json:"saving_bytes,omitempty"`
 }
 
@@ -49,6 +52,9 @@ func (r Recommendation) EstimateSavingOfRun() (saving proto.Bytes) {
 	return saving + margins.Total(sizing.Addresses) + margins.Total(sizing.Fragmentation) +
 		margins.Total(sizing.FailedRun)
 }
+
+// IsOfLargerLimit reports whether the answer is that of a larger value of an upper limit than was asked for.
+func (r Recommendation) IsOfLargerLimit() bool { return !maps.Equal(r.SweptParams(), r.Params) }
 
 // IsWorthARun reports whether a run of the answer's size would lower its quota by a tenth. It is false for a size that
 // is too large for the card even then.

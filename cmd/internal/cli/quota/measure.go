@@ -97,9 +97,12 @@ func (s *screen) writeMeasuring() {
 		return
 	}
 
-	if saving := s.r.Advice.Measure.Saving; saving > 0 {
+	switch saving := s.r.Advice.Measure.Saving; {
+	case saving > 0:
 		s.writeRow("to save", "a run would lower this by about "+cli.MiB(saving)+"; to have the fleet measure it, run")
-	} else {
+	case s.r.Trusted && s.r.IsOfLargerLimit():
+		s.writeRow("to save", "this is the quota for a larger upper limit; to have the fleet measure yours, run")
+	default:
 		s.writeRow("next", "to have the fleet measure it, run")
 	}
 	s.writeRow("", "  "+command)

@@ -32,7 +32,7 @@ func listCurable() []warning.Code {
 
 // Advise returns the advice for a job that has an answer, or nil. A trusted answer gets it only on request.
 func (a Adviser) Advise(j answer.Job, r answer.Recommendation) *answer.Measuring {
-	isLoose := j.Advise && r.Trusted && r.IsWorthARun()
+	isLoose := j.Advise && r.Trusted && (r.IsWorthARun() || r.IsOfLargerLimit())
 	isCurable := !r.Trusted && mayBeCured(j.Question, r)
 	if !isLoose && !isCurable {
 		return nil
@@ -44,7 +44,7 @@ func (a Adviser) Advise(j answer.Job, r answer.Recommendation) *answer.Measuring
 	}
 
 	advice := &answer.Measuring{Command: jobspec.MeasureCommand(j.Question)}
-	if isLoose {
+	if isLoose && !r.IsOfLargerLimit() {
 		advice.Saving = r.EstimateSavingOfRun()
 	}
 	return advice

@@ -231,3 +231,17 @@ func TestOnlyAsManyTokensAreTrustedAsWereWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestTheQuotaOfALargerLimitSaysHowToMeasureTheAskedOne(t *testing.T) {
+	t.Parallel()
+	r := newWritingRig(t, 1000)
+	sweepLimit(r, "a", "seq_len: [32, 48], params: {new_tokens: [48]}")
+
+	for asked, isAdvised := range map[string]bool{"new_tokens=30": true, "new_tokens=48": false} {
+		q := toyQuestion(48, 1)
+		q.Params = paramsOf(asked)
+		if command := r.findWayOn(q); strings.Contains(command, asked) != isAdvised {
+			t.Errorf("for %s, the way on is %q", asked, command)
+		}
+	}
+}
