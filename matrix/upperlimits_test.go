@@ -51,7 +51,8 @@ func TestEachValueOfAnUpperLimitIsTestedOnce(t *testing.T) {
 }
 
 func TestUpperLimitsCanBeSetByAFlag(t *testing.T) {
-	spec, err := Parse(withLimits("job:run", "[]", "{n: 48, k: 4}"), Options{Set: []string{"workload.upper_limits=n,k"}})
+	options := Options{Set: []string{"workload.upper_limits=n,k"}}
+	spec, err := Parse(withLimits("job:run", "[]", "{n: 48, k: 4}"), options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,6 +49,18 @@ func (s *server) registerSweeps(h huma.API) {
 		})
 	s.registerProgress(h)
 	s.registerStanding(h)
+	s.registerSweepReport(h)
+	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},
+		func(ctx context.Context, in *struct {
+			ID string `path:"id"`
+		}) (*body[api.Cancelled], error) {
+			closed, err := s.Sweeps.Cancel(ctx, proto.MatrixID(in.ID))
+			return respond(s, api.Cancelled{ID: proto.MatrixID(in.ID), Closed: closed}, err)
+		})
+}
+
+// registerSweepReport serves the status and the results of one sweep.
+func (s *server) registerSweepReport(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Status and results of a sweep"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
@@ -104,13 +116,6 @@ func (s *server) registerSweeps(h huma.API) {
 				report = report.Brief()
 			}
 			return &body[api.SweepReport]{api.SweepReport{Report: report, AgeSeconds: at.AgeSeconds}}, nil
-		})
-	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},
-		func(ctx context.Context, in *struct {
-			ID string `path:"id"`
-		}) (*body[api.Cancelled], error) {
-			closed, err := s.Sweeps.Cancel(ctx, proto.MatrixID(in.ID))
-			return respond(s, api.Cancelled{ID: proto.MatrixID(in.ID), Closed: closed}, err)
 		})
 }
 

@@ -25,7 +25,8 @@ func (f *Fleet) keepJobs() error {
 
 	earlier, err := config.Parse(text)
 	if err != nil {
-		return fmt.Errorf("%s: %w; correct that file, or delete it if you do not need its commands", f.ConfigFile(), err)
+		return fmt.Errorf("%s: %w; correct that file, or delete it if you do not need its commands",
+			f.ConfigFile(), err)
 	}
 	f.conf.Commands = earlier.Commands
 	f.conf.Files = earlier.Files

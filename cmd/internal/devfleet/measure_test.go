@@ -126,6 +126,10 @@ func startForBenchmark(b *testing.B, cfg Config) *Fleet {
 		b.Fatalf("the fleet has ended: %v", err)
 	}
 
-	b.Cleanup(func() { <-ended })
+	b.Cleanup(func() {
+		if err := <-ended; err != nil {
+			b.Errorf("the fleet ended badly: %v", err)
+		}
+	})
 	return fleet
 }

@@ -19,7 +19,10 @@ const (
 
 // compareRows orders rows by their lengths, and then by their batch sizes.
 func compareRows(a, b Row) int {
-	return cmp.Or(cmp.Compare(a.Domain.SeqLen[0], b.Domain.SeqLen[0]), cmp.Compare(a.Domain.Batch[0], b.Domain.Batch[0]))
+	return cmp.Or(
+		cmp.Compare(a.Domain.SeqLen[0], b.Domain.SeqLen[0]),
+		cmp.Compare(a.Domain.Batch[0], b.Domain.Batch[0]),
+	)
 }
 
 // mergedRow is a row with those that it stands for.
@@ -82,7 +85,8 @@ func joinLengths(a, b proto.Domain) (_ proto.Domain, isBox bool) {
 // findLine returns the row with the fewest powers of the length that serves for some rows, if there is one.
 func findLine(parts []Row, domain proto.Domain) (_ Row, serves bool) {
 	bounds := listBounds(parts)
-	if slices.ContainsFunc(bounds, func(b fit.Bound) bool { return min(int64(b.SeqLen), int64(b.Batch), b.Bytes) < 1 }) {
+	isEmpty := func(b fit.Bound) bool { return min(int64(b.SeqLen), int64(b.Batch), b.Bytes) < 1 }
+	if slices.ContainsFunc(bounds, isEmpty) {
 		return Row{}, false
 	}
 

@@ -27,6 +27,16 @@ func nearlyOneLine() Set {
 	}
 }
 
+// sumRowsAt adds up the rows that cover a size, so that a size with two rows, or none, gets a wrong amount.
+func sumRowsAt(rows []Row, length, batch int) (sum proto.Bytes) {
+	for _, r := range rows {
+		if r.Domain.Contains(length, batch) {
+			sum += r.Bytes(length, batch)
+		}
+	}
+	return sum
+}
+
 // wantRows checks the merged rows against the set at every size.
 func wantRows(t *testing.T, set Set, count int) []Row {
 	t.Helper()
@@ -38,12 +48,7 @@ func wantRows(t *testing.T, set Set, count int) []Row {
 	for _, c := range set {
 		for length := c.Domain.SeqLen[0]; length <= c.Domain.SeqLen[1]; length++ {
 			for batch := c.Domain.Batch[0]; batch <= c.Domain.Batch[1]; batch++ {
-				var got proto.Bytes
-				for _, r := range rows {
-					if r.Domain.Contains(length, batch) {
-						got += r.Bytes(length, batch)
-					}
-				}
+				got := sumRowsAt(rows, length, batch)
 				if want := c.Bytes(length, batch); got < want || got > want+want/100 {
 					t.Fatalf("at %d x %d the rows give %s for %s", length, batch, got, want)
 				}

@@ -92,7 +92,10 @@ func Definitions() []Definition {
 			"in a recording of this size or one around it, the job's inputs did not reach the size, it trained " +
 				"for too few steps, or it wrote fewer tokens than its upper limit",
 		},
-		{HidesGrowth, unchecked, "the arguments for a sweep may set the number of tokens, or shorten a loop that rises"},
+		{
+			HidesGrowth, unchecked,
+			"the arguments for a sweep may set the number of tokens, or shorten a loop that rises",
+		},
 		{WithheldVariable, unchecked, "the job looks up a variable that its agent has and does not pass on"},
 		{SmallerNeedsMore, unchecked, "the answer is for a larger value of an upper limit, and a smaller needed more"},
 		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},

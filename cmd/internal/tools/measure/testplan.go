@@ -12,7 +12,8 @@ import (
 func (f dryRunFindings) planTests() (tests []*testRun) {
 	add := func(values virtualgpu.Values, after ...virtualgpu.Kind) {
 		if f.findLast(after...) != "" {
-			tests = append(tests, &testRun{Test: virtualgpu.Test{Values: values, LeftOut: f.list(virtualgpu.EarlyExit)}})
+			test := virtualgpu.Test{Values: values, LeftOut: f.list(virtualgpu.EarlyExit)}
+			tests = append(tests, &testRun{Test: test})
 		}
 	}
 	if f.mayActOnValues() {

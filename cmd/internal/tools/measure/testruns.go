@@ -189,8 +189,8 @@ func (t *tester) announce(tests, slots int) {
 	length := time.Duration(math.Ceil(float64(rounds)*t.first.Seconds)) * time.Second
 	const mostNamed = 3
 	lines := lists.JoinFirst(lists.Distinct(t.first.list(virtualgpu.ToTest), shortenPath), mostNamed)
-	t.job.reportProgress(fmt.Sprintf("%s may act on made-up values, so a cap needs %s with others, which take about %s "+
-		"(Ctrl-C skips that, and gives an estimate)",
+	t.job.reportProgress(fmt.Sprintf("%s may act on made-up values, so a cap needs %s with others, "+
+		"which take about %s (Ctrl-C skips that, and gives an estimate)",
 		cmp.Or(lines, t.first.findMadeUp()), lists.Counted(t.planned, "test run"), length))
 	if len(t.job.DryRun.Vouched) > 0 {
 		t.job.reportProgress("the lines that you have vouched for do not spare these runs")

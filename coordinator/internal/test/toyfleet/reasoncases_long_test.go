@@ -56,7 +56,9 @@ func (c *reasonCase) sweepWithHabits(habits proto.Habits) {
 
 // sweepFalseLimit sweeps a job that needs more for fewer tokens, and asks for some number of them.
 func (c *reasonCase) sweepFalseLimit(asked string) {
-	c.Toy.ForParams = func(params map[string]string) proto.Bytes { return proto.GiB / proto.Bytes(tokensOf(params)) * 4 }
+	c.Toy.ForParams = func(params map[string]string) proto.Bytes {
+		return proto.GiB / proto.Bytes(tokensOf(params)) * 4
+	}
 	sweepLimit(c.Rig, "usual", usualMatrix.Axes+", params: {new_tokens: 48}")
 	c.query.Set("param", "new_tokens="+asked)
 }
