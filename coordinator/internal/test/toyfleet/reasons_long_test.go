@@ -166,10 +166,17 @@ func (r readers) readPiece(usual url.Values) (served verdict, hasPiece bool) {
 	served, hasPiece = findPiece(answer.Coefficients, length)
 
 	revision, _ := strconv.Atoi(query.Get("revision"))
+	params := map[string]string{}
+	for _, pair := range query["param"] {
+		name, value, _ := strings.Cut(pair, "=")
+		params[name] = value
+	}
+
 	client := formula.Client{Servers: r.server, Log: slog.New(slog.DiscardHandler)}
 	fetched, err := client.Fetch(r.t.Context(), formula.Query{
 		Target:   "cap",
 		Workload: query.Get("workload"),
+		Params:   params,
 		Driver:   query.Get("driver"),
 		Origin:   query.Get("origin"),
 		Revision: revision,
