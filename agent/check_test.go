@@ -93,6 +93,31 @@ func TestFaultBehindAPassedCheck(t *testing.T) {
 	})
 }
 
+func TestAJobThatUsesAMissingFeatureLeavesItsAgentAtWork(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		f.card.run = func(context.Context, proto.Task) (probe.Observation, error) {
+			const message = "CUDA error: operation not supported"
+			evidence := proto.Evidence{ExitCode: new(1), Exception: "AcceleratorError", Message: message}
+			return probe.Observation{Evidence: evidence}, nil
+		}
+		a := f.start(f.deps())
+
+		f.publish(f.task(1, proto.TaskProbe))
+		if r := f.report(); r.Outcome != proto.OutcomeCrash {
+			t.Errorf("outcome %s, %s", r.Outcome, r.Why)
+		}
+
+		f.wait()
+		if says := f.says(); says.State != proto.AgentIdle {
+			t.Errorf("afterwards it says %+v", says)
+		}
+		if got, want := f.steps("check", "report"), "report check"; got != want {
+			t.Errorf("steps %s, want %s", got, want)
+		}
+		a.stop()
+	})
+}
+
 // TestOnlyABrokenRunMakesSuspect: neither what else keeps an agent from working
 // nor a run that teaches nothing is followed by a check, nor is the start.
 func TestOnlyABrokenRunMakesSuspect(t *testing.T) {

@@ -168,6 +168,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 		a.suspect = true
 		return ending{delivered: true, fault: errors.New(r.Why)}
 	}
+	a.suspect = a.suspect || outcome.MayBeGPUsFault(r.Evidence)
 	return ending{delivered: true}
 }
 

@@ -189,13 +189,28 @@ func (run Run) classifyFault(raw string) (proto.Outcome, string) {
 		return proto.OutcomeBadCell, fmt.Sprintf("the library rejects %q: %s", conf, text)
 	case asks(conf, "expandable_segments", "true") && f.Has(expandableFaults...):
 		return proto.OutcomeUnsupported, "expandable_segments does not work on this platform: " + text
+	case asks(conf, "backend", "cudaMallocAsync") && f.Has(notSupported):
+		return proto.OutcomeUnsupported, "backend:cudaMallocAsync does not work on this platform: " + text
+	case f.Has(notSupported):
+		return proto.OutcomeCrash, "the job uses a feature of CUDA that this GPU or its driver lacks: " + text
 	}
 	return proto.OutcomeAgentFault, "the GPU, its driver or its set-up is broken: " + text
 }
 
+// notSupported is how CUDA refuses a call that a platform does not offer. Other jobs run well there.
+const notSupported = "operationnotsupported"
+
+// MayBeGPUsFault reports whether the GPU should be tested after a run, although the job got the blame. A platform that
+// has lost CUDA as a whole refuses calls in the same words as one that lacks a single feature.
+func MayBeGPUsFault(e proto.Evidence) bool {
+	run := Run{Evidence: e}
+	r, raw := run.read()
+	return !run.ended() && r.Kind == KindEnvFault && Fold(raw).Has(notSupported)
+}
+
 // expandableFaults is how platforms without virtual memory management (WSL2,
 // vGPU, MIG) refuse expandable segments.
-var expandableFaults = append([]string{"cudadrivererror:", "operationnotsupported"}, SoftFaults...)
+var expandableFaults = append([]string{"cudadrivererror:", notSupported}, SoftFaults...)
 
 // read reads what the run said: its error, the chain of errors that led to it,
 // and, where it reported none, what it wrote to stderr. A quiet run's stderr

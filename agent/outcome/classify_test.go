@@ -208,8 +208,20 @@ var classifyCases = []struct {
 		})), proto.OutcomeUnsupported, "not supported"},
 	{"platform without the calls", probe("allocator", env(conf, "expandable_segments:True"), failed("RuntimeError", "CUDA driver error: unknown error")), proto.OutcomeUnsupported, "expandable_segments"},
 	{"the same without the option", probe("allocator", failed("RuntimeError", "CUDA driver error: unknown error")), proto.OutcomeAgentFault, ""},
+	{
+		"platform without the backend",
+		probe("allocator", env(conf, "backend:cudaMallocAsync"), failed("AcceleratorError", lacksFeature)),
+		proto.OutcomeUnsupported, "backend:cudaMallocAsync",
+	},
+	{
+		"platform without what the job calls",
+		probe("allocator", failed("AcceleratorError", lacksFeature)),
+		proto.OutcomeCrash, "a feature of CUDA",
+	},
 	{"a list inside a setting", probe("allocator", env(conf, "roundup_power2_divisions:[256:1,512:2,>:4],expandable_segments:True"), settings(), ended(true, 0)), proto.OutcomeUnsupported, "expandable_segments"},
 }
+
+const lacksFeature = "CUDA error: operation not supported"
 
 func TestClassify(t *testing.T) {
 	reached := map[proto.Outcome]bool{}
