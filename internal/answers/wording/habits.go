@@ -50,15 +50,21 @@ func describeChangedFiles(files proto.Habits) string {
 	return "the job is changed by its own output, since one run " + strings.Join(deeds, ", and ")
 }
 
-// SameAtAllSizes is for a job on which no swept size has any effect.
-func SameAtAllSizes(job proto.Workload) warning.Warning {
+// SameAtAllSizes is for a job on which no swept size has any effect. alone are the sizes that a matrix has alone.
+func SameAtAllSizes(job proto.Workload, alone []proto.Domain) warning.Warning {
 	remedy := "give it {scratch} as its output folder, and see that it uses the size in its command"
 	if job.IsFunction() {
 		remedy = "have it make a new temporary folder for its output, and see that it uses run.seq_len and run.batch"
 	}
+
+	ifPadded := "submit the matrix with only that size, and ask for that size"
+	if len(alone) > 0 {
+		ifPadded = fmt.Sprintf("ask for length %d at batch %d, which a matrix has alone, or add the other batch sizes "+
+			"that you use to that matrix", alone[0].SeqLen[0], alone[0].Batch[0])
+	}
 	return newf(warning.SameAtAllSizes, "the job allocates the same at every swept size, so it has probably "+
-		"finished before the sweep, or ignores the size: %s; if it really pads all inputs to one size, submit the "+
-		"matrix with only that size, and ask for that size", remedy)
+		"finished before the sweep, or ignores the size: %s; if it really pads all inputs to one size, %s",
+		remedy, ifPadded)
 }
 
 // VariesWidely is for a job whose tensors took between two amounts at one size.
@@ -74,15 +80,20 @@ func Noisy(spread proto.Bytes) warning.Warning {
 		"an input that is rarer than theirs may need more", inMiB(spread))
 }
 
-// UnusedSize is for a job on which one of two swept axes has no effect. key is the axis as a matrix spells it.
-func UnusedSize(job proto.Workload, axis, key string) warning.Warning {
+// UnusedSize is for a job on which one of two swept axes has no effect. key is the axis as a matrix spells it, and
+// alone are its values that a matrix has alone.
+func UnusedSize(job proto.Workload, axis, key string, alone []int) warning.Warning {
 	remedy := "see that the agents' command passes {" + key + "} to it"
 	if job.IsFunction() {
 		remedy = "see that it uses run." + key
 	}
+
+	ifOnlyOne := fmt.Sprintf("submit the matrix with only that value of axes.%s, and ask for that %s", key, axis)
+	if len(alone) > 0 {
+		ifOnlyOne = fmt.Sprintf("ask for %s %d, which a matrix has as the only value of axes.%s", axis, alone[0], key)
+	}
 	return newf(warning.UnusedSize, "the %[1]s has no effect on what the job allocates, so a real job may need far "+
-		"more: %[2]s; if it really has only one %[1]s, submit the matrix with only that value of axes.%[3]s, and ask "+
-		"for that %[1]s", axis, remedy, key)
+		"more: %[2]s; if it really has only one %[1]s, %[3]s", axis, remedy, ifOnlyOne)
 }
 
 // mostMatricesNamed keeps a warning short for a job that many teams sweep.

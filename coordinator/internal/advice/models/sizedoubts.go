@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/answers/formulaset"
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -39,8 +40,8 @@ func findOwnSizeDoubts(known *facts.Knowledge) (doubts SizeDoubts) {
 		return nil
 	}
 	if unused != (facts.UnusedAxes{}) {
-		doubt := SizeDoubt{Except: known.ListSweptAlone(unused), warning: describeUnused(known.Group.Workload, unused)}
-		doubts = append(doubts, doubt)
+		alone := known.ListSweptAlone(unused)
+		doubts = append(doubts, SizeDoubt{Except: alone, warning: describeUnused(known.Group.Workload, unused, alone)})
 	}
 	if len(reach.Shortfalls) > 0 {
 		doubt := SizeDoubt{alsoExcept: reach.Reached, warning: wording.FellShort(reach.Shortfalls)}
@@ -52,14 +53,17 @@ func findOwnSizeDoubts(known *facts.Knowledge) (doubts SizeDoubts) {
 	return doubts
 }
 
-func describeUnused(job proto.Workload, unused facts.UnusedAxes) warning.Warning {
+func describeUnused(job proto.Workload, unused facts.UnusedAxes, alone formulaset.Sizes) warning.Warning {
 	switch {
 	case unused.Length && unused.Batch:
-		return wording.SameAtAllSizes(job)
+		return wording.SameAtAllSizes(job, alone)
 	case unused.Length:
-		return wording.UnusedSize(job, "length", "seq_len")
+		lengths := lists.Map(alone, func(d proto.Domain) int { return d.SeqLen[0] })
+		return wording.UnusedSize(job, "length", "seq_len", lengths)
 	}
-	return wording.UnusedSize(job, "batch size", "batch")
+
+	batches := lists.Map(alone, func(d proto.Domain) int { return d.Batch[0] })
+	return wording.UnusedSize(job, "batch size", "batch", batches)
 }
 
 // In returns the warnings for some sizes.

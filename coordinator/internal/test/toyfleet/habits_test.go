@@ -155,7 +155,7 @@ func TestAJobThatIgnoresItsSizesIsTrustedOnlyAtOneThatIsSweptAlone(t *testing.T)
 	wantWarning(r, 48, warning.SameAtAllSizes, "pads", false)
 
 	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: 48"})
-	wantWarning(r, 32, warning.SameAtAllSizes, "pads", false)
+	wantWarning(r, 32, warning.SameAtAllSizes, "ask for length 48 at batch 1, which a matrix has alone", false)
 	if alone := listWarningsAt(r, 48)[0]; !alone.Trusted() {
 		t.Errorf("the size that was swept alone has %q", alone.Messages())
 	}
@@ -168,11 +168,11 @@ func TestAnAxisWithoutEffectIsTrustedOnlyAtAValueThatIsSweptAlone(t *testing.T) 
 	at := func(length, batch int) facts.Size { return facts.Size{SeqLen: length, Batch: batch} }
 	for key, c := range map[string]struct {
 		pad            padding
-		alone          string
+		alone, advice  string
 		trusted, other facts.Size
 	}{
-		"seq_len": {toOneLength, "seq_len: 48, batch: [1, 4]", at(48, 2), at(32, 1)},
-		"batch":   {toOneBatch, "seq_len: [32, 48], batch: 4", at(40, 4), at(48, 1)},
+		"seq_len": {toOneLength, "seq_len: 48, batch: [1, 4]", "ask for length 48,", at(48, 2), at(32, 1)},
+		"batch":   {toOneBatch, "seq_len: [32, 48], batch: 4", "ask for batch size 4,", at(40, 4), at(48, 1)},
 	} {
 		r := padWithDigests(NewToyRig(t, sim.Driver), c.pad)
 		id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48], batch: [1, 4]"})
@@ -181,7 +181,7 @@ func TestAnAxisWithoutEffectIsTrustedOnlyAtAValueThatIsSweptAlone(t *testing.T) 
 
 		id = r.SweepToy(Matrix{Name: "a", Axes: c.alone})
 		wantTrust(r, c.trusted)
-		wantDoubt(r, c.other, warning.UnusedSize, "axes."+key)
+		wantDoubt(r, c.other, warning.UnusedSize, c.advice)
 		wantStanding(r, id, "are trusted")
 	}
 }
