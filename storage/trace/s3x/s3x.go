@@ -88,10 +88,17 @@ func (d *Driver) EnsureBucket(ctx context.Context) error {
 	// Also when asking was forbidden: the answer to a HEAD has no body that
 	// says why, the answer to this has.
 	err = d.core.MakeBucket(ctx, d.config.Bucket, minio.MakeBucketOptions{Region: d.config.Region})
-	if err != nil && minio.ToErrorResponse(err).Code != "BucketAlreadyOwnedByYou" {
-		return fmt.Errorf("trace store at %s: make bucket: %w", d.config, d.classify(err))
+	if err == nil || minio.ToErrorResponse(err).Code == "BucketAlreadyOwnedByYou" {
+		return nil
 	}
-	return nil
+
+	// Coordinators start together. While one makes the bucket, versitygw tells the others that it is not theirs.
+	if minio.ToErrorResponse(err).Code == "BucketAlreadyExists" {
+		if there, errAgain := d.core.BucketExists(ctx, d.config.Bucket); there && errAgain == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("trace store at %s: make bucket: %w", d.config, d.classify(err))
 }
 
 // Prepare makes the bucket if it may; see trace.Store.Prepare. Keys with rights on objects only, like an
