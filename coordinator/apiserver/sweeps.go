@@ -50,7 +50,8 @@ func (s *server) registerSweeps(h huma.API) {
 	s.registerProgress(h)
 	s.registerStanding(h)
 	s.registerSweepReport(h)
-	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},
+	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel",
+		Summary: "Cancel a sweep"},
 		func(ctx context.Context, in *struct {
 			ID string `path:"id"`
 		}) (*body[api.Cancelled], error) {
