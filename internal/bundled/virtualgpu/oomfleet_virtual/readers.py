@@ -17,24 +17,21 @@ from .names import DATA_PACKAGES, PLAIN_PACKAGES
 from .reports import PACKAGE, name_users_line, report
 
 # Functions of libraries, as FILE:FUNCTION, whose allocations do not depend on the values that pass through them.
-PASSIVE = re.compile(
-    "|".join(
-        (
-            # torch passes calls on, and saves. A gradient scaler can only skip a step, which the first run never does.
-            r"/torch/(_tensor|overrides|functional|nn/functional|nn/modules/module|utils/_contextlib|utils/_device)\.py:",
-            r"/torch/(serialization|storage|amp/\w+|cuda/amp/\w+)\.py:",
-            # Tokens become text.
-            r"/transformers/(tokenization_\w+|utils/generic|processing_utils)\.py:",
-            # Weights are saved.
-            r"/safetensors/|/(transformers|peft)/[\w/]+\.py:save_pretrained$|/peft/utils/save_and_load\.py:",
-            # The embeddings of each batch are collected.
-            r"/sentence_transformers/[\w/]+\.py:(encode\w*|_inference|wrapper)$",
-            # Trainer logs its losses. See is_plain_trainer for what else it may do.
-            r"/transformers/trainer(_pt_utils|_utils|_callback)?\.py:",
-            r"/accelerate/(accelerator|optimizer|utils/(memory|operations|other))\.py:",
-        )
-    )
+PASSIVE_PATTERNS = (
+    # torch passes calls on, and saves. A gradient scaler can only skip a step, which the first run never does.
+    r"/torch/(_tensor|overrides|functional|nn/functional|nn/modules/module|utils/_contextlib|utils/_device)\.py:",
+    r"/torch/(serialization|storage|amp/\w+|cuda/amp/\w+)\.py:",
+    # Tokens become text.
+    r"/transformers/(tokenization_\w+|utils/generic|processing_utils)\.py:",
+    # Weights are saved.
+    r"/safetensors/|/(transformers|peft)/[\w/]+\.py:save_pretrained$|/peft/utils/save_and_load\.py:",
+    # The embeddings of each batch are collected.
+    r"/sentence_transformers/[\w/]+\.py:(encode\w*|_inference|wrapper)$",
+    # Trainer logs its losses. See is_plain_trainer for what else it may do.
+    r"/transformers/trainer(_pt_utils|_utils|_callback)?\.py:",
+    r"/accelerate/(accelerator|optimizer|utils/(memory|operations|other))\.py:",
 )
+PASSIVE = re.compile("|".join(PASSIVE_PATTERNS))
 # What a Trainer can be given that gets its predictions or losses.
 TRAINER_FUNCTIONS = ("compute_metrics", "compute_loss_func", "preprocess_logits_for_metrics")
 
