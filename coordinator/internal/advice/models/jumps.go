@@ -39,7 +39,7 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	if m.IsZero() {
 		return vouched
 	}
-	vouched.Range = vouched.Range.Within(m.Span())
+	vouched.Range = vouched.Range.Within(m.Span()).Without(listWideStretchesAbove(checks, m)...)
 	unchecked := ListUncheckedSides(m, known, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
@@ -53,6 +53,30 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 		vouched.Range = vouched.Range.Without(doubted...)
 	}
 	return vouched
+}
+
+// listWideStretchesAbove returns the lengths above all check runs that lie between two runs which are far apart. Check
+// runs usually vouch for somewhat longer inputs too. But a job that has one jump may have more, and a curve can bend
+// over such a stretch far enough to hide them.
+func listWideStretchesAbove(checks []*facts.Fact, m jumps.Map) (stretches formulaset.Sizes) {
+	if !m.Padding.IsZero() {
+		return nil
+	}
+
+	longestChecked := 0
+	for _, f := range lists.Keep(checks, isTest) {
+		longestChecked = max(longestChecked, f.SeqLen)
+	}
+
+	below := longestChecked
+	for _, above := range lists.Distinct(m.Recorded(), func(s facts.Size) int { return s.SeqLen }) {
+		if above > below+1 && float64(above) > jumps.WidestStretch*float64(below) {
+			lengths := proto.Range{below + 1, above - 1}
+			stretches = append(stretches, proto.Domain{SeqLen: lengths, Batch: facts.From(1)})
+		}
+		below = max(below, above)
+	}
+	return stretches
 }
 
 // listCheckedStretches returns the parts of a side that would count as checked if they were all of it. Each lies

@@ -183,6 +183,18 @@ func TestTheFirstRunOfASideShowsNoFurtherStep(t *testing.T) {
 	sweep("").WantTrusted("after the usual check runs", lengths)
 }
 
+// The narrow matrix spends all check runs. They find the step after length 32, and noise hides those after 48 and 64.
+func TestCheckRunsDoNotVouchForAWideStretchAboveThem(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToMultiple, At: 16})
+	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(r.Random.IntN(31)) * 2 * proto.MiB }
+	r.SweepToy(toyfleet.Matrix{Name: "narrow", Axes: "seq_len: [32, 40, 48]", Search: "checks: 4"})
+	r.SweepToy(toyfleet.Matrix{Name: "wide", Axes: "seq_len: [32, 80]", Search: "checks: 0"})
+
+	r.WantTrusted("among the check runs", toyfleet.LengthsBetween(33, 48, 1))
+	r.Survey("above the check runs", toyfleet.LengthsBetween(49, 80, 1))
+}
+
 // The check runs that have found the jump are replaced. Length 63 at batch 2 was one of them before it was swept.
 func TestNoCheckRunVouchesOnceTheOthersAreReplaced(t *testing.T) {
 	t.Parallel()
