@@ -36,6 +36,9 @@ func (w *watch) empty(ctx context.Context, cons pullConsumer, err error) error {
 			return nil
 		}
 	}
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && !time.Now().Before(deadline) {
+		<-ctx.Done() // the client goes by the clock, and on a busy machine the context's timer fires later
+	}
 	if ctx.Err() != nil { // the caller's wait ended during the request, which says nothing about NATS
 		return context.Cause(ctx)
 	}
