@@ -101,7 +101,8 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 			f.AddSize = ChooseSizeToAdd(f.Domain)
 		}, []string{
 			"200 MiB weights + 1100 MiB fixed overhead + activations 1*B*floor(L/16)^2",
-			"these sizes cannot tell overhead from activations: add length 50 at batch 1 to the sweep",
+			"these sizes cannot tell overhead from activations: add length 50 at batch 1 to the sweep, " +
+				"unless the job pads all inputs to one size",
 		}},
 		"steps, without a memory model": {func(f *proto.Fit) {
 			f.Phases = f.Phases[1:]
@@ -113,7 +114,8 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 		}},
 		"an absurd import": {func(f *proto.Fit) { f.Phases[0].Terms[0].LengthPower = 1 << 60 }, []string{
 			"8000 MiB weights + 732 MiB fixed overhead + activations 0.5*B*L",
-			"these sizes cannot tell overhead from activations: add length 50 at batch 1 to the sweep",
+			"these sizes cannot tell overhead from activations: add length 50 at batch 1 to the sweep, " +
+				"unless the job pads all inputs to one size",
 		}},
 	} {
 		stored := StoredFit{Fit: trainingFit(), HasNoSplit: true}

@@ -61,7 +61,8 @@ func (b Breakdown) describe(fit proto.Fit, cells []proto.CellReport, withPhases 
 }
 
 func adviseSize(size *proto.InputSize) string {
-	const advice = "cannot tell overhead from activations: add length %d at batch %d to the sweep"
+	const advice = "cannot tell overhead from activations: add length %d at batch %d to the sweep, " +
+		"unless the job pads all inputs to one size"
 	return fmt.Sprintf(advice, size.SeqLen, size.Batch)
 }
 
