@@ -10,9 +10,6 @@ import "github.com/oomfleet/oomfleet/internal/memory/jumpmap"
 // FewestLengths is at how many a side must have run. A line passes through any two, even with a jump between them.
 const FewestLengths = 3
 
-// WidestStretch is the largest ratio of two lengths with no run between them that a job with jumps may keep.
-const WidestStretch = 1.5
-
 // The types in which jumps are described and stored.
 type (
 	Size    = jumpmap.Size

@@ -13,6 +13,9 @@ import (
 // have the same divisors. So the first check runs go where a step would show: to the roundest value of each axis and
 // the one after it. What depends on the divisors shows best in the longest input, so the length before that runs too.
 
+// widestStretch is the largest ratio of two lengths with no run between them that a job with jumps may keep.
+const widestStretch = 1.5
+
 // pickAtSteps returns up to most runs for the whole job. A jump between the runs at a batch step hides that step. So
 // once the last jump is located, each of its two sides gets such runs of its own.
 func (c *chooser) pickAtSteps(most int) (picks []Pick) {
@@ -72,7 +75,7 @@ func (c *chooser) listInWideStretches(side formulaset.Sizes) (found []Size) {
 	onSide := lists.Keep(c.known, func(s Size) bool { return side.Contains(s.SeqLen, s.Batch) })
 	lengths := lists.Distinct(onSide, func(s Size) int { return s.SeqLen })
 	for i := 1; i < len(lengths); i++ {
-		if ratio(lengths[i], lengths[i-1]) > jumps.WidestStretch {
+		if ratio(lengths[i], lengths[i-1]) > widestStretch {
 			middle := (lengths[i-1] + lengths[i]) / 2
 			found = append(found, c.listUnrun(side, middle-middle%c.stride)...)
 		}

@@ -39,7 +39,7 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	if m.IsZero() {
 		return vouched
 	}
-	vouched.Range = vouched.Range.Within(m.Span()).Without(listWideStretchesAbove(checks, m)...)
+	vouched.Range = vouched.Range.Within(m.Span()).Without(listAboveChecks(m, checks)...)
 	unchecked := ListUncheckedSides(m, known, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
@@ -55,28 +55,23 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	return vouched
 }
 
-// listWideStretchesAbove returns the lengths above all check runs that lie between two runs which are far apart. Check
-// runs usually vouch for somewhat longer inputs too. But a job that has one jump may have more, and a curve can bend
-// over such a stretch far enough to hide them.
-func listWideStretchesAbove(checks []*facts.Fact, m jumps.Map) (stretches formulaset.Sizes) {
-	if !m.Padding.IsZero() {
+// listAboveChecks returns the lengths above all check runs, if a step could lie there. Check runs usually vouch for
+// somewhat longer inputs too. But a job that has one jump may have more, and noise can hide them from the model.
+func listAboveChecks(m jumps.Map, checks []*facts.Fact) formulaset.Sizes {
+	lengths := lists.Map(lists.Keep(checks, isTest), func(f *facts.Fact) int { return f.SeqLen })
+	if len(lengths) == 0 { // its sides are then unchecked anyway
+		return nil
+	}
+	if !m.Padding.IsZero() || acceptsOnlyMultiples(m, checks) {
 		return nil
 	}
 
-	longestChecked := 0
-	for _, f := range lists.Keep(checks, isTest) {
-		longestChecked = max(longestChecked, f.SeqLen)
+	// A check run is often just below a swept length, and no step can hide between those two.
+	above := slices.Max(lengths) + 1
+	if slices.ContainsFunc(m.Recorded(), func(s facts.Size) bool { return s.SeqLen == above }) {
+		above++
 	}
-
-	below := longestChecked
-	for _, above := range lists.Distinct(m.Recorded(), func(s facts.Size) int { return s.SeqLen }) {
-		if above > below+1 && float64(above) > jumps.WidestStretch*float64(below) {
-			lengths := proto.Range{below + 1, above - 1}
-			stretches = append(stretches, proto.Domain{SeqLen: lengths, Batch: facts.From(1)})
-		}
-		below = max(below, above)
-	}
-	return stretches
+	return formulaset.Sizes{{SeqLen: facts.From(above), Batch: facts.From(1)}}
 }
 
 // listCheckedStretches returns the parts of a side that would count as checked if they were all of it. Each lies

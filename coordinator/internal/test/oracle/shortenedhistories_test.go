@@ -183,16 +183,21 @@ func TestTheFirstRunOfASideShowsNoFurtherStep(t *testing.T) {
 	sweep("").WantTrusted("after the usual check runs", lengths)
 }
 
-// The narrow matrix spends all check runs. They find the step after length 32, and noise hides those after 48 and 64.
-func TestCheckRunsDoNotVouchForAWideStretchAboveThem(t *testing.T) {
+// The narrow matrix spends all check runs. They find the step within it, and noise hides those above.
+func TestCheckRunsOfAJobThatJumpsVouchForNoLongerInput(t *testing.T) {
 	t.Parallel()
-	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToMultiple, At: 16})
-	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(r.Random.IntN(31)) * 2 * proto.MiB }
-	r.SweepToy(toyfleet.Matrix{Name: "narrow", Axes: "seq_len: [32, 40, 48]", Search: "checks: 4"})
-	r.SweepToy(toyfleet.Matrix{Name: "wide", Axes: "seq_len: [32, 80]", Search: "checks: 0"})
+	for _, c := range []struct{ step, shortest, longest int }{{16, 32, 80}, {16, 32, 64}, {16, 48, 96}, {32, 32, 96}} {
+		r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToMultiple, At: c.step})
+		r.Toy.Noise = func() proto.Bytes { return proto.Bytes(r.Random.IntN(31)) * 2 * proto.MiB }
+		end := c.shortest + c.step
+		narrow := fmt.Sprintf("seq_len: [%d, %d, %d]", c.shortest, c.shortest+c.step/2, end)
+		wide := fmt.Sprintf("seq_len: [%d, %d]", c.shortest, c.longest)
+		r.SweepToy(toyfleet.Matrix{Name: "narrow", Axes: narrow, Search: "checks: 4"})
+		r.SweepToy(toyfleet.Matrix{Name: "wide", Axes: wide, Search: "checks: 0"})
 
-	r.WantTrusted("among the check runs", toyfleet.LengthsBetween(33, 48, 1))
-	r.Survey("above the check runs", toyfleet.LengthsBetween(49, 80, 1))
+		r.WantTrusted("among the check runs of "+narrow, toyfleet.LengthsBetween(c.shortest+1, end, 1))
+		r.Survey("above the check runs of "+narrow, toyfleet.LengthsBetween(end+1, c.longest, 1))
+	}
 }
 
 // The check runs that have found the jump are replaced. Length 63 at batch 2 was one of them before it was swept.
