@@ -39,7 +39,10 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	if m.IsZero() {
 		return vouched
 	}
-	vouched.Range = vouched.Range.Within(m.Span()).Without(listAboveChecks(m, checks)...)
+	vouched.Range = vouched.Range.Within(m.Span())
+	if known.Noise() > 0 {
+		vouched.Range = vouched.Range.Without(listAboveChecks(m, checks)...)
+	}
 	unchecked := ListUncheckedSides(m, known, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }

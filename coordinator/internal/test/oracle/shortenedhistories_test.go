@@ -184,7 +184,7 @@ func TestTheFirstRunOfASideShowsNoFurtherStep(t *testing.T) {
 }
 
 // The narrow matrix spends all check runs. They find the step within it, and noise hides those above.
-func TestCheckRunsOfAJobThatJumpsVouchForNoLongerInput(t *testing.T) {
+func TestCheckRunsOfANoisyJobThatJumpsVouchForNoLongerInput(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ step, shortest, longest int }{{16, 32, 80}, {16, 32, 64}, {16, 48, 96}, {32, 32, 96}} {
 		r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToMultiple, At: c.step})
