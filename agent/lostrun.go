@@ -15,7 +15,7 @@ import (
 // A run can kill its agent: when a container is out of host memory, Kubernetes has all its processes killed. The task
 // would then go from agent to agent for ever. No coordinator can tell that death from a broken connection, so the
 // agent keeps a note on disk during each run. If it finds one when it starts, it reports that run as lost, which
-// counts against the cell as a crash does.
+// counts against the cell as a crash does. So such a death counts only once the agent is back.
 
 // runNoteFile has the result that holds if the agent dies now.
 const runNoteFile = "running.json"

@@ -20,6 +20,10 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
+// A question is measured in sweeps of the kind that a job's report starts, and not as a matrix, because a matrix of one
+// size says that its job has no other. The price is a sweep for each driver, and that new settings have to borrow the
+// doubts of the nearest matrix; see singlesizes.go in package facts.
+
 // askedSweepName is the name of each sweep of a size that somebody has asked for.
 const askedSweepName = "asked-size"
 

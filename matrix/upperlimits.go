@@ -14,6 +14,10 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// An upper limit is tested by an ordinary cell with a smaller value, and not by a check run, because another value is
+// another job. So the test follows edits and rollouts like any cell. The price is three runs in place of one, and that
+// a question has to try the swept values in turn.
+
 const upperLimitsPath = "workload.upper_limits"
 
 // limitTests are the combinations of parameters that test a matrix's upper limits.

@@ -13,6 +13,11 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// A move from another file system leaves a new file with an old time, just as cp -p and tar do. Only a copy can be made
+// twice, so a second run tells them apart: what arrives twice is a copy, and the rest counts as moved. That run is
+// spared if Python has read an original that still exists. A file also counts as moved if Python has deleted an older
+// one of its name. The price is one more run for a job that copies or unpacks its inputs without Python.
+
 // scratchFolder, in the work folder, holds the folder that {scratch} stands for during a run. A run's folder stays
 // there if it has files in doubt, and the run was cut short before that could be settled.
 const scratchFolder = "oomfleet-scratch"

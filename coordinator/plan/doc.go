@@ -40,6 +40,9 @@
 // program for all batch sizes, and up to 32 lengths and batches are all recorded. For
 // ESMFold, batch 1 and larger batches are two families.
 //
+// Most cells name their driver but not their torch, which is known only once they have run. So their recordings are
+// filed twice, and a cell can still be recorded under one version and tested under another.
+//
 // Of each length and batch one cell: one that must record in any case, else the one
 // with default settings. The first recording made stands for its point from then on,
 // so that what a program was made from does not change under it. For ESMFold and for large matrices,
@@ -66,6 +69,9 @@
 // the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
 // If the model has jumps, each round narrows them down by one run, so a search takes as many fits as runs.
 //
+// A fit does wait for cells that are measured again, because no memory model explains a changed job's old and new
+// recordings together.
+//
 // Check runs are disposable. Those that tested results which are out of date, or were taken back, are deleted, and the
 // next fit orders new ones.
 //
@@ -74,6 +80,8 @@
 // The cells of a spot check (registry.Recheck) are recorded in the order of their rank, and replayed if they have a
 // limit. They never settle: package jobchange reads their runs. The cells of a changed job each record too, whether a
 // spot check began them or not.
+//
+// A spot check is an ordinary sweep that only records, so it survives a change of leader and uses every agent.
 //
 // # Probes that teach
 //

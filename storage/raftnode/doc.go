@@ -25,6 +25,8 @@
 // that comes twice after a snapshot, or a snapshot that never ends. What a start mends by
 // itself is in repair.go, and how a member without its log votes safely is in lostlog.go.
 //
+// Each entry of the log has a checksum of our own (checked.go), because raft-wal is experimental.
+//
 // raft-wal stays at 0.4.1: 0.4.0 cannot reopen a log whose end was cut off, as a deposed
 // leader's is (TestLogThatWasCutOpensAgain), and 0.4.2 does not build with raft 1.8.
 //

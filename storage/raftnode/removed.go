@@ -22,7 +22,8 @@ import (
 //
 // A recovery continues the log at an index far beyond the old one (registry.View.Restored), and every later member
 // gets that index with the state. So a node refuses anybody who is no member and whose log ends before it. And a node
-// that finds itself in that position ends, and does not start again with that data.
+// that finds itself in that position ends, and does not start again with that data. No list of the removed members
+// is needed. But until they reach the recovered cluster, two of them can still take writes.
 
 // errRemoved is returned to a sender that a recovery has removed.
 var errRemoved = errors.New("the sender was removed from this cluster")

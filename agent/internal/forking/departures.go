@@ -11,6 +11,10 @@ import (
 // A comparison vouches only for forks that import as the compared ones have. An import can change what other packages
 // do, and a variable what an import does, at sizes where that makes a difference although it has made none at the ends.
 // The runner's oomfleet_departures.py finds what this file judges.
+//
+// The ends of a sweep are mostly round sizes, at which a job may skip its workarounds. A third comparison would cost
+// each agent two more imports, and vouch only for its own size, so every fork is watched instead. The price is that a
+// job with a harmless patch may run fresh.
 
 // FindDeparture says why a forked run does not count, as a clause about the job, or returns "". It is for any fork,
 // compared or not.

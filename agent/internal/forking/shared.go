@@ -12,6 +12,10 @@ import (
 // result. The others adopt such an end if they run the same job from the same imports, and have a fork of their own
 // that has equalled a fresh run. Otherwise they record it by themselves. So they do if forks leave files, since one
 // interpreter must then be compared at two sizes (see FindSecondSize).
+//
+// Without sharing, each agent would start the job fresh at both ends. The leader only passes comparisons on and stores
+// none, so an agent that misses one records that end itself. The price is a short wait for another agent, of at most
+// twice the time of the waiting agent's own fresh run.
 
 // IsSharedEnd reports whether other agents may wait for the comparison at a task's size.
 func IsSharedEnd(task proto.Task) bool {

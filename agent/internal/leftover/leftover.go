@@ -5,6 +5,9 @@
 // A recording that leaves files for the next run is repeated at once, and mostly the two allocate alike. Otherwise more
 // runs tell the files from noise. Nothing is ever moved or deleted, so the first run cannot be made again.
 //
+// The agent decides this, and not the leader, because only it can make both runs back to back in one folder. The price
+// is a few more runs, and that rare noise can look like a file's effect.
+//
 // Start reading at Judge.Begin, then Trial.
 package leftover
 

@@ -32,6 +32,10 @@ const (
 type runCardFunc func(ctx context.Context, card string, reg prometheus.Registerer, ready func()) error
 
 // cardSet runs an agent for each of a machine's cards. One that fails is started again while the others work.
+//
+// One process serves a whole node, since a Kubernetes DaemonSet cannot know its number of cards. Its pod reserves no
+// card, because operators stop the agents that do, and the fleet then misses new drivers. The price is up to two
+// seconds in which a new pod may find its card taken.
 type cardSet struct {
 	cards   []string
 	runCard runCardFunc

@@ -35,7 +35,8 @@ type leadership interface {
 }
 
 // handover moves the leadership to a member that is better off. That is a strict order, so the leadership cannot go
-// round in circles while the faults stay as they are.
+// round in circles while the faults stay as they are. NATS counts more than the trace store. If no member can use
+// both, sweeps wait.
 type handover struct {
 	node leadership
 	// lacking tries the services, and returns those that this coordinator cannot use.

@@ -13,7 +13,8 @@
 // readings are stored. The verdict is computed from the readings of all GPUs with that model, driver and torch
 // (Judge), so nobody maintains reference values: what most of them show is normal, and in a tie the reading
 // that leaves jobs more memory is. The run that certified a cell has a vote too, so that a single GPU is
-// compared with something, and a change on all GPUs at once is noticed.
+// compared with something, and a change on all GPUs at once is noticed. The price is that a GPU's verdict can
+// change as others are checked.
 //
 // A GPU that a majority of the online GPUs contradicts is set aside, and the cells that it ran are measured again
 // (Verdicts.Spoiled). The leader stores each GPU's standing, which it keeps while it or the others are offline.

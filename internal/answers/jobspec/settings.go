@@ -13,6 +13,9 @@ import (
 // A cap reaches a job through the import hook, or as a fraction among the allocator's settings in a variable. The
 // variable suits only a job that leaves those settings alone. One that assigns them erases the cap, and one that sets
 // them unless they are set loses the settings that its cap was measured with.
+//
+// Even a lookup counts, because a run without the cap cannot show what the job would do on finding it. So a job that
+// only logs the variable needs the import hook too.
 
 // ErrNoVariable is returned when only a variable could carry a cap, and the job may not leave that alone.
 var ErrNoVariable = errors.New("no variable can carry this job's cap")

@@ -28,6 +28,9 @@ type HiddenGrowth struct {
 //
 // Take a job with --max-new-tokens 48 that has written 48 tokens for each of 2 batches of prompts. The sweep's
 // --limit 2 is the length of the loop over the prompts, and its --no-upload is harmless since the job itself says 48.
+//
+// To run the real job would be surer, but it may upload or overwrite things. The price is that a job which generates is
+// not trusted beside an argument like --quick, until its real command names the number of tokens.
 func FindHiddenGrowth(cell proto.Cell, steps *proto.Steps) HiddenGrowth {
 	loops := steps.Loops
 	if len(loops) == 0 && (steps.Rises || WritesSamples(steps)) { // a coordinator of release 0.15.0 cannot store them

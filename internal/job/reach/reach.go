@@ -15,6 +15,9 @@
 // Nor does a recording show what the real job needs if the arguments for its sweep have shortened a loop whose memory
 // rises. FindHiddenGrowth judges that.
 //
+// Agents only report shapes, and the coordinator judges them, because only it has all of a job's cells to compare. The
+// price is that every recording of a user's job notes its stacks and inputs.
+//
 // The package is pure. Start reading at FindShortfalls.
 package reach
 

@@ -16,6 +16,10 @@ import (
 
 // Kept is the sandbox of a job that runs many times, one run after the other. Each run sees what the earlier ones have
 // changed, except where the user has changed the same file since. Other processes start the runs, through Launch.
+//
+// It is laid out anew for each run, over the changes of the earlier ones, because a mounted overlay does not show later
+// edits. The job's version comes from the real files, and its leftovers from a process inside. The price is that a
+// fresh run ends the job's warm interpreter, which lives in the old layout.
 type Kept struct {
 	plan plan
 	// began is when the last run began, and originals what it has left of the user's files, by their paths in Scratch.

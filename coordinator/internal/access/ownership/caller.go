@@ -1,6 +1,9 @@
 // Package ownership decides which team may change a matrix or an import. A matrix is all sweeps of one name and origin,
 // and an import all imported formulas of one workload. Each belongs to the team that first stored it.
 //
+// Cells have no owner, so that teams share their runs. Names are not kept apart by team, so two teams cannot both have
+// a matrix called nightly.
+//
 // Start reading at Caller.ClaimMatrix.
 package ownership
 

@@ -2,6 +2,8 @@
 // 0.14.0 it could. Its value is part of the ids of cells and the keys of formulas, so it has to stay in the registry.
 // It is also quoted in messages of every kind, which is why it is taken out of the finished text of an answer.
 //
+// A fleet without stored credentials pays nothing for this.
+//
 // Start reading at Tracker.Follow, then Secrets.Hide.
 package redact
 

@@ -1,14 +1,3 @@
-// Package envelope makes the formulas for cap and reserve of one group of cells: upper envelopes of the caps that its
-// sizes get as quotas. It finds no boundary and picks no margin; the caller passes the function that quotas use.
-//
-// Fragmentation makes the boundary jump between nearby sizes, so every size in the group's range is asked about if
-// the budget allows it. Otherwise each size of a sample stands for its neighbours, which is a weaker kind of
-// evidence. The range is then split where that saves most memory.
-//
-// Start reading at Fit. range.go finds the range, and boxes.go keeps its shape simple. survey.go finds the boundaries
-// in it, and floor.go keeps each search short. split.go chooses the domains, or tiling.go where every size is known.
-// needs.go picks the sizes whose exact needs go with each formula. work.go counts what the replays cost, and ends a
-// sample when that is too much.
 package envelope
 
 import (

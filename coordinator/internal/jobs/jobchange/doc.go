@@ -6,7 +6,8 @@
 // version (Admit), and agents announce which copy they have (EntryOf).
 //
 // Each combination of a workload's parameters is a job of its own, since it may read other files, and an edit may
-// change it alone. So a sweep has one version of each of its jobs (Versions).
+// change it alone. So a sweep has one version of each of its jobs (Versions). Agents report on each job, which is
+// why a matrix has at most 256 combinations.
 //
 // One rule decides the rest: a cell's result holds for the copy that ran it, and for those that have recorded the same
 // allocations in that very cell. Survey finds the cells of which that is not known, and answers that rest on them

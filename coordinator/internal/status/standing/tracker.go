@@ -3,6 +3,9 @@
 // `cluster status`, a rollout's report and `matrix submit --remeasure` all use its Plan, so they cannot disagree. It
 // does no I/O, and stores nothing.
 //
+// Screens and pages only print the standing. That costs each of them one more request, and a rollout's report has to
+// say when it is on an earlier change than the standing above it.
+//
 // Whether a sweep is behind is decided by the warnings of its quotas and formulas for all drivers, as it is for
 // `trusted` (doubts.go). Its cells only say why, and what is left to run (cells.go, outdated.go).
 //

@@ -61,6 +61,8 @@
 // Generated ([GenerateFamily]). The caller knows the job's loops and writes the steps itself.
 //
 // A job that can do without its workspaces is modelled without those that leap between sizes ([RemoveLeaps]).
+// No recording says what cuDNN takes at another size, and to cover the largest leap everywhere would multiply the cap.
+// The price is that a size that has not run may get a slower plan.
 //
 // A [Series] cuts a family's programs into loading and the work on one input, to replay a process with many inputs.
 //
