@@ -6,6 +6,18 @@
 // first, so an agent mostly needs no other fresh runs. Where another agent has got one of them, it adopts that
 // agent's comparison, or else records that cell too.
 //
+// A fork equals a fresh run if it has the same allocations, apart from the order of frees that follow each other. It
+// must also have the same steps, weights and allocator settings, and hold the same memory outside PyTorch to within the
+// margin that every reserve has. A fork that fails for another reason than the allocator's refusal is repeated fresh,
+// and so is one that has departed from the compared ones (departures.go). If a new fresh recording of a compared size
+// differs from the old one, the comparisons start over.
+//
+// The warm interpreter imports the installed packages that all fresh runs have used, in the same order. It leaves the
+// later imports to each fork from the point where the job sets a variable, unless that has its old value again by then.
+// It also stops at the first package whose import starts CUDA or a thread, reads the command line, keeps a file open
+// for writing, or runs the job's own code. In each fork, the global generators of Python, NumPy and torch get new
+// seeds, and so does each generator of Python or NumPy that an import has made without one.
+//
 // Start reading at Group.FindEnds, then Plan.
 package forking
 

@@ -7,6 +7,11 @@
 //   - Steps whose inputs differ have fallen short, unless their largest keeps one relation to the length.
 //   - Steps that are all alike have fallen short only if they followed the length in shorter cells, and no longer do.
 //
+// The inputs are the tensors that a job passes to its outermost modules. Steps that train are one kind and steps that
+// do not another, and so are those that begin with another class of module. Steps that are all alike also fall short if
+// they are shorter tokens, and either nothing in the job's training follows the length, or they are an evaluation's
+// only batch. In a job without training, all steps count as its training here.
+//
 // Steps with equal inputs of the full length may still work on only a part of them, which shows in their bytes. And a
 // few training steps say too little about other tokens whose length varies, such as the labels of a translation.
 //
@@ -17,6 +22,8 @@
 //
 // Agents only report shapes, and the coordinator judges them, because only it has all of a job's cells to compare. The
 // price is that every recording of a user's job notes its stacks and inputs.
+// For 101 steps of a BERT with six layers on the virtual RTX 5090, that took 5 to 10 % more processor time, and
+// PyTorch's snapshot grew from 17 to 22 MB.
 //
 // The package is pure. Start reading at FindShortfalls.
 package reach

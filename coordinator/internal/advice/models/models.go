@@ -1,9 +1,3 @@
-// Package models predicts what a job needs between the sizes that have run. It has two ways: to replay a memory model,
-// and to interpolate between the swept cells. It decides which memory models are trusted, and learns from check runs
-// how far either way can be relied on. It adds no margin, but says which kind of evidence a prediction is.
-//
-// Start reading at Set.Predict and Set.Estimate. ListDoubts says why runs do not vouch for some sizes, for quotas and
-// formulas alike.
 package models
 
 import (
