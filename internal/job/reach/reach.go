@@ -5,7 +5,7 @@
 // size. If none has, the length may be counted in another unit, so the package compares the job's recordings:
 //
 //   - Steps whose inputs differ have fallen short, unless their largest keeps one relation to the length.
-//   - Steps that are all alike have fallen short only if they followed the length in shorter cells, and no longer do.
+//   - Steps that are all alike have fallen short if they followed the length in shorter cells, and no longer do.
 //
 // The inputs are the tensors that a job passes to its outermost modules. Steps that train are one kind and steps that
 // do not another, and so are those that begin with another class of module. Steps that are all alike also fall short if
