@@ -13,6 +13,8 @@ const (
 	// weightBytes is also the size of some activations at round lengths, as in real models.
 	weightBytes = 4 << 20
 	lossBytes   = 4
+	// preparations is how many groups of tensors Script.Prepares makes.
+	preparations = 6
 )
 
 // Step is the length and the batch size of one step.
@@ -33,6 +35,11 @@ func Examples(count, times int) Data {
 	return func(seqLen, batch int) []Step {
 		return split(count, times*batch, func(n int) Step { return Step{seqLen, n} })
 	}
+}
+
+// Steps is a loop that stops after so many steps, whatever their size.
+func Steps(count int) Data {
+	return func(seqLen, batch int) []Step { return Examples(count*batch, 1)(seqLen, batch) }
 }
 
 // FullBatches is a DataLoader with drop_last.
@@ -79,6 +86,8 @@ type Script struct {
 	PooledLayers int
 	// SkipsCopies says that a training step with a single example allocates fewer tensors, as transformers do.
 	SkipsCopies bool
+	// Prepares says that every step, of training and of validation, begins with the same masks and embeddings.
+	Prepares bool
 	// KeepPredictions keeps a tensor of every validation step, and joins them at the end.
 	KeepPredictions bool
 }
@@ -87,6 +96,7 @@ type run struct {
 	events           []allocator.Event
 	gradients, state []allocator.Event
 	input, loss      allocator.Event
+	prepares         bool
 	// steps counts the training steps of all epochs.
 	steps int
 }
@@ -109,7 +119,7 @@ func (r *run) free(tensors ...allocator.Event) {
 
 // Events returns the allocations and frees of a run. Their addresses only tell the blocks apart.
 func (s Script) Events(seqLen, batch int) []allocator.Event {
-	r := &run{}
+	r := &run{prepares: s.Prepares}
 	for range layers {
 		r.alloc(weightBytes)
 		if s.MovingAverage {
@@ -185,6 +195,12 @@ func (r *run) forgetBatch() {
 func (r *run) load(tokens int) {
 	r.free(r.input)
 	r.input = r.alloc(tokens * tokenBytes)
+	for i := 1; r.prepares && i <= preparations; i++ {
+		mask := r.alloc(i * tokens * tokenBytes)
+		embedded := r.alloc(i * tokens * width / 16)
+		scaled := r.alloc(i * tokens * width / 32)
+		r.free(mask, embedded, scaled)
+	}
 }
 
 // train takes a step in which each layer saves tensors of these multiples of the width.

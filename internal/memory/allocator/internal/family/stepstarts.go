@@ -91,13 +91,18 @@ func findStepStarts(runs []specimen, stop func() bool) ([][]stepStart, error) {
 			return nil, caching.ErrStopped
 		}
 		if !f.inLoop[r.at] && tried < mostStarts {
-			left = append(left, candidateLoop{r, f.tryRepeat(r)})
+			left = append(left, candidateLoop{r, f.tryRepeat(r, f.tryPlaces)})
 			tried++
 		}
 	}
 	for _, c := range left {
 		if len(c.places) > 0 && !f.inLoop[c.at] {
 			f.tryWithoutLayers(c)
+		}
+	}
+	for _, c := range left {
+		if len(c.places) > 0 && !f.inLoop[c.at] && f.loops == 0 {
+			f.tryRepeat(c.repeat, f.tryWithoutFixedSteps)
 		}
 	}
 	return f.starts, nil
@@ -111,14 +116,14 @@ type candidateLoop struct {
 
 // tryRepeat adds the loop that begins at a repeat, if there is one. Otherwise it returns the places that look like
 // the repeat. It compares as few tensors as it can, since the later ones differ with the kernels.
-func (f *loopFinder) tryRepeat(r repeat) (places [][]int) {
+func (f *loopFinder) tryRepeat(r repeat, try func(repeat, [][]int) bool) (places [][]int) {
 	example := f.tensors[f.example]
 	traits := learnTraits(f.tensors, example[r.at:])
 	for n := fewestAtStart; n <= len(traits); n++ {
 		if traits[n-1].offset < fewestAtStart-1 {
 			continue
 		}
-		if f.narrowPlaces(&places, traits[:n]) && f.tryPlaces(r, places) {
+		if f.narrowPlaces(&places, traits[:n]) && try(r, places) {
 			return nil
 		}
 	}
