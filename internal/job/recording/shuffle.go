@@ -6,7 +6,10 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/orders"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 const (
@@ -18,31 +21,13 @@ const (
 	maxLifetime = 3
 )
 
-// action allocates a block (size > 0), frees it (size 0) or empties the cache.
-type action struct {
-	at           float64 // in steps since the start of its list
-	size, stream int64
-	block        int32
-}
-
-const emptyCache = -1 // as an action's size
-
-// actions are those of one step, or those that stay in place, in order of time.
-type actions struct {
-	list   []action
-	blocks int32
-}
-
 // shuffler simulates a loop's steps in other orders. Short-lived blocks move with their
 // step. Weights, optimizer state and other long-lived blocks keep their time, so they
 // land among the cached segments of whichever step comes first.
 type shuffler struct {
-	steps   []actions
+	orders.Loop
+	steps   []*orders.Step
 	sampled []int // the steps that have their actions; the largest is first
-	fixed   actions
-	peak    int64 // the most bytes in use in the recording
-	small   int64 // room for short-lived blocks of the small pool, which are not simulated
-	work    int
 	// accumulates says that gradients last for a few steps. They keep their time too.
 	accumulates bool
 }
@@ -50,48 +35,56 @@ type shuffler struct {
 func (h *history) newShuffler(l loop) *shuffler {
 	cuts := h.extendCuts(l)
 	n := len(cuts) - 1
-	s := &shuffler{steps: make([]actions, n), peak: h.peak(int32(h.first), int32(len(h.ops))), sampled: h.sampleSteps(cuts)}
+	s := &shuffler{steps: make([]*orders.Step, n), sampled: h.sampleSteps(cuts)}
+	s.Peak = proto.Bytes(h.peak(int32(h.first), int32(len(h.ops))))
 	timeOf := h.newClock(cuts, l.period)
 	imbalance := make([]int, n+1) // 1 if a step keeps many blocks, -1 if it frees many older ones
 	for step := range n {
 		imbalance[step] = cmp.Compare(h.countKept(cuts[step], cuts[step+1])/(2+int(l.period)/100), 0)
 	}
-	add := func(step int, from, to int32) {
+
+	var fixed []orders.Block
+	cut := func(step int, from, to int32) *orders.Step {
+		var blocks []orders.Block
+		var flushes []float64
 		var small int64
 		for op := from; op < to; op++ {
 			e, size := h.events[h.ops[op].event], h.size(op)
 			_, born := timeOf(op)
 			if step >= 0 && h.emptiesCache(max(0, op-1), op) {
-				s.steps[step].list = append(s.steps[step].list, action{at: born - float64(step), size: emptyCache})
+				flushes = append(flushes, born-float64(step))
 			}
 			lastStep, freed := timeOf(h.ops[op].partner)
-			block := action{at: born, size: size, stream: e.Stream ^ int64(e.Pool)<<48}
+			block := orders.Block{Size: size, Stream: e.Stream ^ int64(e.Pool)<<48, Born: born, Freed: freed}
 			switch {
 			case !h.allocates(op):
-				if size <= smallRequest && lastStep == step {
+				if size <= orders.SmallBlock && lastStep == step {
 					small -= size
 				}
 			case step < 0 && lastStep < 0:
 			case step < 0 || lastStep-step > maxLifetime || lastStep == n && step < n-1:
-				s.fixed.addBlock(block, freed)
+				fixed = append(fixed, block)
 			case lastStep > step && imbalance[step] > 0 && imbalance[lastStep] != 0:
 				s.accumulates = s.accumulates || imbalance[lastStep] < 0
-				s.fixed.addBlock(block, freed)
-			case size <= smallRequest:
+				fixed = append(fixed, block)
+			case size <= orders.SmallBlock:
 				small += size
-				s.small = max(s.small, small)
+				s.Small = max(s.Small, small)
 			default:
-				block.at -= float64(step)
-				s.steps[step].addBlock(block, freed-float64(step))
+				block.Born -= float64(step)
+				block.Freed -= float64(step)
+				blocks = append(blocks, block)
 			}
 		}
+		return orders.NewStep(blocks, flushes)
 	}
-	add(-1, 0, cuts[0])
+
+	cut(-1, 0, cuts[0]) // all of its blocks are fixed
 	for _, step := range s.sampled {
-		add(step, cuts[step], cuts[step+1])
-		s.steps[step].sortByTime()
+		s.steps[step] = cut(step, cuts[step], cuts[step+1])
 	}
-	s.fixed.sortByTime()
+	s.Fixed = orders.NewStep(fixed, nil)
+	s.Draw = s.drawOrder
 	return s
 }
 
@@ -138,70 +131,12 @@ func (h *history) emptiesCache(from, to int32) bool {
 	return slices.ContainsFunc(h.events[h.ops[from].event:h.ops[to].event], func(e allocator.Event) bool { return e.ReservedChange() < 0 })
 }
 
-func (a *actions) addBlock(block action, freed float64) {
-	block.block = a.blocks
-	a.list = append(a.list, block, action{at: freed, block: a.blocks})
-	a.blocks++
-}
-
-func (a *actions) sortByTime() {
-	slices.SortStableFunc(a.list, func(x, y action) int { return cmp.Compare(x.at, y.at) })
-}
-
 // drawOrder returns a random order of steps that includes the largest.
-func (s *shuffler) drawOrder(random *rand.Rand) []int {
+func (s *shuffler) drawOrder(random *rand.Rand) []orders.Turn {
 	shuffle := func(list []int) { random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] }) }
 	order := slices.Clone(s.sampled)
 	shuffle(order[1:])
 	order = order[:min(len(order), maxOrder)]
 	shuffle(order)
-	return order
-}
-
-// cursor is a list of actions that is being simulated.
-type cursor struct {
-	left  []action
-	start float64
-	ids   []int32 // the allocator's, by block
-}
-
-// fits reports whether the steps, in this order, fit in a cap.
-func (s *shuffler) fits(order []int, set allocator.Settings, limit int64) bool {
-	a := allocator.New(set, allocator.Limit{Cap: max(1, limit-s.small)}, 0)
-	open := []*cursor{{left: s.fixed.list, ids: make([]int32, s.fixed.blocks)}}
-	for position, step := range order {
-		open = slices.DeleteFunc(open, func(c *cursor) bool { return len(c.left) == 0 })
-		open = append(open, &cursor{s.steps[step].list, float64(position), make([]int32, s.steps[step].blocks)})
-		for {
-			var next *cursor
-			at := float64(position + 1)
-			for _, c := range open {
-				if len(c.left) > 0 && c.start+c.left[0].at < at {
-					next, at = c, c.start+c.left[0].at
-				}
-			}
-			if next == nil {
-				break
-			}
-			if s.work++; !next.advance(a) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// advance does the next action, and reports whether it fitted.
-func (c *cursor) advance(a *allocator.Allocator) bool {
-	act, ok := c.left[0], true
-	c.left = c.left[1:]
-	switch act.size {
-	case emptyCache:
-		a.EmptyCache()
-	case 0:
-		a.Free(c.ids[act.block])
-	default:
-		c.ids[act.block], ok = a.Malloc(act.size, act.stream)
-	}
-	return ok
+	return lists.Map(order, func(step int) orders.Turn { return orders.Turn{Step: s.steps[step], Scale: 1} })
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/internal/memory/cards"
+	"github.com/oomfleet/oomfleet/internal/memory/orders"
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -82,7 +82,6 @@ const (
 	// have been simulated first.
 	passesInARow = 200
 	shuffleWork  = 8 << 20
-	minOrders    = 8
 	// A margin for other orders is large from this part of the cap on.
 	largeMargin = 50
 )
@@ -93,9 +92,7 @@ func (h *history) hasPrivatePools() bool {
 
 // findCap raises a cap until many random orders in a row fit in it. Rarer orders are
 // worse still, so it adds a quarter of the fragmentation that the order was seen to cause.
-func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func() bool) (limit proto.Bytes, orders int) {
-	random := rand.New(rand.NewPCG(1, 2))
-	limit, s.work = from, 0
+func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func() bool) (proto.Bytes, int) {
 	work := shuffleWork
 	if len(s.steps) > maxSampled { // the recorded boundary covers many orders already
 		work /= 4
@@ -103,19 +100,14 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 	if set.Expandable { // slower to simulate, and less dependent on the order
 		work /= 4
 	}
-	for passes := 0; passes < passesInARow && (s.work < work || orders < minOrders) && checkStop(stop) == nil; orders++ {
-		order := s.drawOrder(random)
-		passes++
-		for raise := limit / 200; limit < 1<<58 && !s.fits(order, set, int64(limit)) && checkStop(stop) == nil; raise += raise / 2 {
-			limit, passes = roundUp(limit+raise+1), 0
-		}
-	}
-	allowance := sizing.InputOrders.ShareOf(max(0, limit-proto.Bytes(s.peak))) / 2
+	found := s.FindCap(orders.Search{Settings: set, From: from, Passes: passesInARow, Work: work, Stop: stop})
+
+	allowance := sizing.InputOrders.ShareOf(max(0, found.Cap-s.Peak)) / 2
 	// Few steps have few orders, and accumulating steps are moved only approximately.
 	if len(s.steps) < enoughSteps || s.accumulates {
 		allowance *= 2
 	}
-	return roundUp(limit + allowance), orders
+	return roundUp(found.Cap + allowance), found.Orders
 }
 
 // namePhases returns what to call the steps of each loop, if only some of the loops train.
@@ -171,7 +163,7 @@ func (r *Run) coverOtherOrders(a *Advice, h *history, least proto.Bytes, stop fu
 	}
 	var most proto.Bytes
 	for _, s := range shufflers {
-		limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop)
+		limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(s.Peak), stop)
 		most = max(most, limit)
 	}
 	if most > 0 && most < a.Evidence.Need() {

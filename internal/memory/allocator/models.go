@@ -90,3 +90,12 @@ type SeriesResult = family.SeriesResult
 
 // ErrNoSeries is returned by a Series of a job in which no size grows with the length.
 var ErrNoSeries = family.ErrNoSeries
+
+// Scalable is a run that says how each of its blocks shrinks with the input.
+type Scalable = family.Scalable
+
+// ScalableBlock is one allocation of a Scalable.
+type ScalableBlock = family.ScalableBlock
+
+// ErrNoScaling is returned for a model that knows no other size to compare a run with.
+var ErrNoScaling = family.ErrNoScaling

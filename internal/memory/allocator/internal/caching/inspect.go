@@ -15,13 +15,19 @@ func CountOps(p *Program) int { return len(p.ops) }
 func SizeIndex(p *Program, op int) int64 { return ^p.ops[op].size }
 
 // FreedAt is, by allocation, the op that frees it; the number of ops where none does.
-func FreedAt(p *Program) []int32 {
+func FreedAt(p *Program) []int32 { return findEnds(p, OpFreeDeferred) }
+
+// ReusableAt is FreedAt, except that a block which another stream still uses ends when that stream has passed.
+func ReusableAt(p *Program) []int32 { return findEnds(p, OpComplete) }
+
+// findEnds returns, by allocation, the op that is either its plain free or of the given kind.
+func findEnds(p *Program, ofDeferred OpKind) []int32 {
 	out, by := make([]int32, len(p.ops)), make([]int, p.slots)
 	for i, o := range p.ops {
 		switch o.kind {
 		case OpAlloc:
 			by[o.slot], out[i] = i, int32(len(p.ops))
-		case OpFree, OpFreeDeferred:
+		case OpFree, ofDeferred:
 			out[by[o.slot]] = int32(i)
 		}
 	}

@@ -45,3 +45,19 @@ func InspectPeak(p *Program, grows func(op int) bool) (peak Peak) {
 	}
 	return peak
 }
+
+// LargestTemporary returns the bytes of the largest block that is freed while the program still allocates others.
+func (p *Program) LargestTemporary() (largest int64) {
+	var largestFreed int64
+	sizes := make([]int64, p.slots)
+	for i := range p.ops {
+		switch o := &p.ops[i]; o.kind {
+		case OpAlloc:
+			sizes[o.slot] = p.sizeOf(o)
+			largest = largestFreed
+		case OpFree, OpFreeDeferred:
+			largestFreed = max(largestFreed, sizes[o.slot])
+		}
+	}
+	return largest
+}

@@ -1,0 +1,96 @@
+// Package orders finds the cap that a job needs when its steps differ in size. The segments that one step leaves in
+// the allocator's cache seldom suit the next. Small tensors then settle in them, so that they cannot be given back when
+// a large tensor needs room. How much is lost depends on the order of the steps, so this package joins the steps in
+// random orders, replays those, and raises the cap until they all fit.
+//
+// The steps come from one of two places. Package recording cuts them out of a run whose steps differ, and shuffles
+// them. [LongRun] cuts them out of a predicted run whose steps all have the full size, and shrinks each at random.
+//
+// Start reading at [Loop.FindCap]. Its orders come from a fixed seed, and its budget counts allocations and not time,
+// so every machine arrives at the same cap.
+package orders
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// fewestOrders are replayed whatever they cost.
+const fewestOrders = 8
+
+// Loop is a job whose steps can come in many orders.
+type Loop struct {
+	// Fixed has the blocks that keep their time in every order, such as weights and optimizer state. So they land
+	// among the cached segments of whichever step comes first. Its times count from the start of the first step.
+	Fixed *Step
+	// Peak is the most that the job's tensors hold at once.
+	Peak proto.Bytes
+	// Small is the room for the blocks of the small pool that the steps leave out.
+	Small int64
+	// Draw returns a random order.
+	Draw func(*rand.Rand) []Turn
+}
+
+// Search says how a cap is looked for.
+type Search struct {
+	Settings allocator.Settings
+	// From is the lowest cap to try.
+	From proto.Bytes
+	// Passes orders in a row must fit, unless Work allocations and frees have been replayed first.
+	Passes, Work int
+	// Stop, if set, ends the search early. Its result is then of no use.
+	Stop func() bool
+}
+
+// Found is the result of a search.
+type Found struct {
+	Cap proto.Bytes
+	// Orders is how many were replayed, and Work counts their allocations and frees.
+	Orders, Work int
+}
+
+// FindCap raises a cap until many random orders in a row fit in it. Rarer orders are worse still, so the caller must
+// add an allowance.
+func (l Loop) FindCap(s Search) Found {
+	const highest = 1 << 58
+	goesOn := func() bool { return s.Stop == nil || !s.Stop() }
+	random := rand.New(rand.NewPCG(1, 2))
+
+	found := Found{Cap: s.From}
+	hasWorkLeft := func() bool { return found.Work < s.Work || found.Orders < fewestOrders }
+	for passes := 0; passes < s.Passes && hasWorkLeft() && goesOn(); found.Orders++ {
+		order := l.Draw(random)
+		passes++
+		for raise := found.Cap / 200; found.Cap < highest && goesOn(); raise += raise / 2 {
+			if l.fits(order, s.Settings, int64(found.Cap), &found.Work) {
+				break
+			}
+			found.Cap = (found.Cap + raise + 1).RoundUp(proto.DefaultStep)
+			passes = 0
+		}
+	}
+	return found
+}
+
+// fits reports whether the steps, in this order, fit in a cap. It adds the number of its actions to work.
+func (l Loop) fits(order []Turn, settings allocator.Settings, limit int64, work *int) bool {
+	a := allocator.New(settings, allocator.Limit{Cap: max(1, limit-l.Small)}, 0)
+	open := []*cursor{Turn{Step: l.Fixed, Scale: 1}.open(0)}
+
+	for position, turn := range order {
+		open = slices.DeleteFunc(open, func(c *cursor) bool { return len(c.left) == 0 })
+		open = append(open, turn.open(position))
+
+		end := float64(position + 1)
+		for next := findNext(open, end); next != nil; next = findNext(open, end) {
+			*work++
+			if !next.advance(a) {
+				return false
+			}
+		}
+	}
+	return true
+}
