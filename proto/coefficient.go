@@ -78,6 +78,16 @@ type LimitModel struct {
 	MissShare float64 `json:"miss_share,omitempty"`
 	// Draft marks a quick formula with a larger margin, which a full fit will replace.
 	Draft bool `json:"draft,omitempty"`
+	// UnevenSteps is not in the terms, but is added whenever the formula is served. It is nil unless the job was known
+	// to have steps of different sizes when it was fitted.
+	UnevenSteps *StepsMargin `json:"uneven_steps,omitempty"`
+}
+
+// StepsMargin is what a whole run with steps of different sizes needs more than a formula's terms give.
+type StepsMargin struct {
+	Fixed Bytes `json:"fixed_bytes"`
+	// Share is of all that exceeds the job's weights.
+	Share float64 `json:"share"`
 }
 
 // Checked says how a formula was tested at sizes outside its matrix.

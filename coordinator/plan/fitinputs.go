@@ -36,6 +36,9 @@ func (g *group) compareWith(v registry.View) {
 	if servesOthers {
 		fmt.Fprintln(inputs, g.fit.Largest, g.fit.MostChecks)
 	}
+	if slices.ContainsFunc(g.fit.Records, mayHaveSteps) { // a fit of release 0.15.0 has no margin for uneven ones
+		fmt.Fprintln(inputs, "steps")
+	}
 	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks, g.fit.Failed) {
 		if g.cohort.servesUnfinishedSweep(v, rec) { // its new runs must not start a running fit over
 			fmt.Fprintln(inputs, rec.Key.Cell, rec.Missed())
@@ -76,6 +79,11 @@ func (g *group) compareWith(v registry.View) {
 		g.inherited = !g.outdated && g.isInherited(v)
 		g.outdated = !g.inherited && (g.outdated || set == nil || limitInputsOf(set) != g.fit.Inputs)
 	}
+}
+
+func mayHaveSteps(rec *registry.Record) bool {
+	run := rec.Recording()
+	return rec.Cell.Workload.HasSweepArguments() || (run != nil && run.Steps != nil && len(run.Steps.Kinds) > 0)
 }
 
 // describeResult writes all that the formulas take from a finished record.

@@ -67,7 +67,9 @@ func Rules() []Definition {
 		{OtherInputs, 0, found, "another input of this size, or a smaller one, needs more", measured,
 			"ESMFold is replayed with its default recycles and with padded batches. ESMFold2 gets 64 MiB plus about its pair representation, for other residues. Many inputs never get a lower cap than any of them alone."},
 		{InputOrders, 0, share{1, 2}, "the inputs may come in an order that was not replayed", chosen,
-			"The cap is raised until all replayed orders fit. The percentage is of what those lose to fragmentation; a recording with many steps gets half of it."},
+			"The cap is raised until all replayed orders fit. The percentage is of what those lose to fragmentation. " +
+				"A recording with many steps gets half of it, and a fleet's job whose steps differ in size " +
+				"gets between half and an eighth, the less the more orders were replayed."},
 		{Workspaces, 0, share{1, 20}, "kernels may take other workspaces", chosen,
 			"The job is replayed with the workspaces of another GPU or size. " +
 				"A size that has run gets room for its own, even if it did without them. " +

@@ -76,6 +76,8 @@ type Finding struct {
 	Allowances sizing.Evidence
 	// Excess is what the boundary was raised by for runs that took more than others.
 	Excess proto.Bytes
+	// ReachesFormula says that a margin lifts it to a formula which does not come from today's memory model.
+	ReachesFormula bool
 	// Sized is the cap and the reserve, once the margins have been added.
 	Sized sizing.Result
 	// Peak is PyTorch's reserved peak in a run without a cap, or 0. PeakBasis says how it was found.

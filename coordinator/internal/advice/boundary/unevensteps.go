@@ -12,16 +12,79 @@ func (q *Query) AllowForUnevenSteps(f Finding) Finding {
 	if q.Margin() != nil || isFromServedFormula || !q.MayHaveUnevenSteps() {
 		return f
 	}
-	rest := f.SizingEvidence().AllocatorNeed() - q.Summary.Weights()
-	wanted := proto.Bytes(q.Models.Settings.ShareForUnevenSteps() * float64(rest))
-	more := wanted.RoundUp(proto.DefaultStep) - sizing.Margins(f.Margins).Total(sizing.InputOrders)
-	if more <= 0 {
+
+	margin := q.FindStepsMargin(f)
+	if margin.Bytes <= 0 {
 		return f
 	}
-	f = f.WithMargin(sizing.Margin{Rule: sizing.InputOrders, Bytes: more, Why: sizing.UnevenStepsReason})
+	f = f.WithMargin(margin)
+
 	// No run is made under so high a quota, so a replay stands in for it.
 	if cell := f.bisected; cell != nil && q.HasReplay(cell) && q.replayAll(cell, cell.Cell.Step) <= f.AllocatorCap {
 		f.bisected = nil
 	}
 	return f
+}
+
+// FindStepsMargin returns what a finding's margins lack for a whole run whose steps differ in size.
+func (q *Query) FindStepsMargin(f Finding) sizing.Margin {
+	need := f.SizingEvidence().AllocatorNeed()
+	given := sizing.Margins(f.Margins).Total(sizing.InputOrders)
+	if f.Stream != nil && f.Stream.Alone > 0 { // the orders of its listed inputs have lost some already
+		lost := max(0, f.Boundary-f.Stream.Alone)
+		need -= lost
+		given += lost
+	}
+	rest := max(0, need-q.Summary.Weights())
+
+	margin := sizing.Margin{Rule: sizing.InputOrders, Why: sizing.ReplayedUnevenSteps}
+	loss, isReplayed := q.replayUnevenSteps(need)
+	if isReplayed {
+		given += q.sumMarginsForChance(f)
+	} else {
+		loss = q.boundUnevenSteps(rest)
+		margin.Why = sizing.BoundedUnevenSteps
+	}
+
+	loss = max(loss, proto.Bytes(q.LossAtSmallerLimits()*float64(rest)))
+	margin.Bytes = loss.RoundUp(proto.DefaultStep) - given
+	return margin
+}
+
+func (q *Query) replayUnevenSteps(need proto.Bytes) (loss proto.Bytes, isReplayed bool) {
+	if q.Options.VerdictOnly {
+		return 0, false
+	}
+	return q.Models.ReplayUnevenSteps(q.Request(), need)
+}
+
+// sumMarginsForChance returns the margins for a block that happens to miss its hole, because an address or the size of
+// a guessed tensor is a little different. Blocks do that in every way when the steps have random sizes, so a long run
+// has those margins in it. It does not have those for memory that the model lacks.
+func (q *Query) sumMarginsForChance(f Finding) proto.Bytes {
+	margins := sizing.Margins(f.Margins)
+	mayLackMemory := f.Allowances.Kind > sizing.Predicted || f.ReachesFormula || q.allowForLeaps(f) > 0
+	if mayLackMemory {
+		return margins.Total(sizing.Addresses)
+	}
+	return margins.Total(sizing.Addresses, sizing.Fragmentation)
+}
+
+// boundUnevenSteps returns the margin from the job's largest tensor. Without a recording it takes that of the job's
+// formula, and without that the most that any job can lose.
+func (q *Query) boundUnevenSteps(rest proto.Bytes) proto.Bytes {
+	isExpandable := q.Models.Settings.IsSurelyExpandable()
+	if !q.Options.VerdictOnly {
+		if largest, isKnown := q.Models.FindLargestTensor(q.Size); isKnown {
+			return sizing.BoundUnevenSteps(rest, largest, isExpandable)
+		}
+	}
+
+	isForNextFit := q.Options.Screen // which must not build on the last one
+	if formula, hasFormula := q.FindCapFormula(); hasFormula && !isForNextFit {
+		if stored := formula.Fit.UnevenSteps(); stored != nil {
+			return stored.Fixed + proto.Bytes(stored.Share*float64(rest))
+		}
+	}
+	return proto.Bytes(sizing.MostLossShare(isExpandable) * float64(rest))
 }

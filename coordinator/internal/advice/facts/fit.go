@@ -29,6 +29,8 @@ type Fit struct {
 	Items func() []proto.Coefficients
 	// Needs returns what the sizes needed when they were fitted. A fit of release 0.10.0 or earlier has none.
 	Needs func() []formulaset.Need
+	// UnevenSteps returns the margin that the caps and reserves get for those, or nil if the fit has none.
+	UnevenSteps func() *proto.StepsMargin
 	// Curve returns an item for a peak as a curve that can be evaluated.
 	Curve []func() (fit.Model, error)
 
@@ -62,6 +64,9 @@ func newFit(set *registry.CoefficientSet) *Fit {
 	f.survey = sync.OnceValue(f.Set.ReadSurvey)
 	f.Needs = func() []formulaset.Need { return f.survey().Needs }
 	f.programs = sync.OnceValue(func() []proto.Digest { return set.Models[len(set.Models)-1].LimitModel().Programs })
+	f.UnevenSteps = sync.OnceValue(func() *proto.StepsMargin {
+		return set.Models[len(set.Models)-1].LimitModel().UnevenSteps
+	})
 	for _, c := range set.Models {
 		f.Curve = append(f.Curve, sync.OnceValues(func() (fit.Model, error) { return formulaset.CurveOf(c) }))
 	}

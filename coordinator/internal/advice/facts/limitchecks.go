@@ -21,6 +21,8 @@ type LimitCheck struct {
 	IsTested bool
 	// Larger is such a run that needed more, or nil.
 	Larger *proto.Cell
+	// Loss is the most that such a run lost more to fragmentation, as a share of what exceeds the job's weights.
+	Loss float64
 	// Stopped is a recording that wrote fewer tokens than the value, or nil.
 	Stopped *EarlyStop
 }
@@ -97,11 +99,7 @@ func (k *Knowledge) listSmallerTables(limits variant.Limits) (tables []*Table) {
 func (k *Knowledge) compareWithSmaller(check *LimitCheck, tables []*Table) (unchanged *Fact) {
 	for _, t := range tables {
 		for other := range t.Cells.Select(Filter{Domain: Everywhere(), Test: (*Traits).hasFinishedRun}) {
-			needsMore, isCompared := k.compareRun(other)
-			check.IsTested = check.IsTested || isCompared
-			if needsMore {
-				check.Larger = cmp.Or(check.Larger, other.Cell)
-			}
+			k.compareRun(check, other)
 
 			isSame := func(own *Fact) bool { return own.readAllocations() == other.readAllocations() }
 			if other.Traits.hasAllocations && slices.ContainsFunc(k.ListTwins(other), isSame) {
@@ -117,28 +115,42 @@ func (k *Knowledge) compareWithSmaller(check *LimitCheck, tables []*Table) (unch
 const roundingShare = 0.05
 
 // compareRun holds a cell with a smaller upper limit against the job at its size. It needs more if its tensors take
-// more, or if it loses more to fragmentation than the job's margin for steps of different sizes covers.
-func (k *Knowledge) compareRun(other *Fact) (needsMore, isCompared bool) {
-	compare := func(amount, own proto.Bytes, share float64) {
+// more, or if it loses more to fragmentation than steps of different sizes usually do.
+func (k *Knowledge) compareRun(check *LimitCheck, other *Fact) {
+	isCompared := false
+	compare := func(amount, own proto.Bytes, allowed float64) (share float64) {
 		if amount == 0 || own == 0 {
-			return
+			return 0
 		}
-		room := proto.Bytes(share*float64(max(0, own-k.Summary.Weights()))) + k.Noise() + Tolerance
-		needsMore = needsMore || amount > own+room
 		isCompared = true
+		check.IsTested = true
+
+		rest := float64(max(1, own-k.Summary.Weights()))
+		share = float64(amount-own-k.Noise()-Tolerance) / rest
+		if share > allowed {
+			check.Larger = cmp.Or(check.Larger, other.Cell)
+			return 0
+		}
+		return share
 	}
 
-	forSteps := sizing.ShareForUnevenSteps(false)
 	for _, own := range k.ListTwins(other) {
 		if isSameTorch := own.Torch == "" || own.Torch == other.Torch; isSameTorch {
 			compare(other.readAllocations().peak, own.readAllocations().peak, roundingShare)
-			compare(other.Boundary(), own.Boundary(), forSteps)
+			check.Loss = max(check.Loss, compare(other.Boundary(), own.Boundary(), sizing.UsualLossShare))
 		}
 	}
 	if !isCompared && !other.IsWholeProcess() && !other.IsBound() {
-		compare(other.Boundary(), k.findFittedCap(other), forSteps)
+		check.Loss = max(check.Loss, compare(other.Boundary(), k.findFittedCap(other), sizing.UsualLossShare))
 	}
-	return needsMore, isCompared
+}
+
+// LossAtSmallerLimits returns the largest LimitCheck.Loss. The job's margin for steps of different sizes covers it.
+func (k *Knowledge) LossAtSmallerLimits() (share float64) {
+	for _, check := range k.LimitChecks() {
+		share = max(share, check.Loss)
+	}
+	return share
 }
 
 // findFittedCap returns what the job's stored formulas give for the size and the variables of another job's cell, or 0.

@@ -40,6 +40,9 @@ type Library struct {
 type Cache struct {
 	verdicts cache.Cache[trustKey, bool]
 	leaps    cache.Cache[proto.Digest, allocator.Leaps]
+	longRuns cache.Cache[longRunKey, memorymodel.LongRun]
+	// largestTensors has the largest temporary one of each recording.
+	largestTensors cache.Cache[proto.Digest, proto.Bytes]
 	// builtInReplays serves those who have no library.
 	builtInReplays replay.Answers
 }

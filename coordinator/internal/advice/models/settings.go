@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/answers/warning"
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/memory/allocator"
-	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 )
 
 // Settings are a job's allocator settings, with remarks on them for the user.
@@ -49,10 +48,8 @@ func (s Settings) FillsAnyCap() bool { return s.Expandable && s.MaxSplit > 0 }
 // segments or garbage collection it does not.
 func (s Settings) TreatsCapAsCard() bool { return !s.Expandable && s.GCThreshold == 0 }
 
-// ShareForUnevenSteps returns that margin. It is the smaller one only if the job is known to use expandable segments.
-func (s Settings) ShareForUnevenSteps() float64 {
-	return sizing.ShareForUnevenSteps(s.Expandable && s.IsModelled)
-}
+// IsSurelyExpandable reports whether the job is known to use expandable segments.
+func (s Settings) IsSurelyExpandable() bool { return s.Expandable && s.IsModelled }
 
 // describeAllocatorHabits returns the notes on a job that does without workspaces, or sets the allocator up itself.
 func describeAllocatorHabits(known *facts.Knowledge) (notes warning.List) {

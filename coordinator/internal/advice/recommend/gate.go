@@ -44,6 +44,7 @@ func coverTestedFormula(q *boundary.Query, f boundary.Finding, tested []boundary
 	if lack <= 0 {
 		return f
 	}
+	f.ReachesFormula = true
 	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: why})
 }
 

@@ -109,6 +109,17 @@ func (g Group) describe(q *boundary.Query, f boundary.Finding) sizing.Evidence {
 	return e
 }
 
+// LossToUnevenSteps returns what a size needs beyond the job's weights, and the margin that its quota has for steps of
+// different sizes. Both are 0 if it has no quota.
+func (g Group) LossToUnevenSteps(size facts.Size) (rest, loss proto.Bytes) {
+	q := g.Ask(size, models.Options{Quick: true, Screen: true})
+	f, err := raises.Find(raises.Input{Query: q}, raises.Margins)
+	if err != nil {
+		return 0, 0
+	}
+	return max(0, f.SizingEvidence().AllocatorNeed()-g.Summary.Weights()), max(0, q.FindStepsMargin(f).Bytes)
+}
+
 // Checks returns the group's own check runs. Those under another kind of quota inform its answers, but another sweep
 // has paid for them.
 func (g Group) Checks() []*facts.Fact {

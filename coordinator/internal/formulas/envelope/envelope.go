@@ -53,6 +53,8 @@ type Group struct {
 	Card proto.Bytes
 	// MaxPower is the highest power of the length in the job's tensors, or 0 if it is not known.
 	MaxPower int
+	// HasUnevenSteps says that the formulas will get a margin for steps of different sizes.
+	HasUnevenSteps bool
 	// Draft asks for quick formulas from few replays, which get a larger allowance.
 	Draft bool
 }

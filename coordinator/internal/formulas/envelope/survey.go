@@ -32,6 +32,9 @@ const (
 	firstSample = 48
 	// Each round of check runs makes a draft, and jumps cut it into many boxes. Those share mostInDraft sizes.
 	fewestInDraft, mostInDraft = 8, 4 * firstSample
+	// mostWithUnevenSteps is how many formulas a job with such steps may have. Each needs a full sample of its own, and
+	// saves little beside the margin for those steps, which is the same for all.
+	mostWithUnevenSteps = 2
 	// climbs is how many rounds of neighbours are added to a sample.
 	climbs = 4
 	// estimatedSizes is the budget of a group without a memory model. Each final part without one gets as many more.
@@ -60,6 +63,9 @@ type survey struct {
 
 func newSurvey(g Group) *survey {
 	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name), mostParts: mostFormulas}
+	if g.HasUnevenSteps {
+		s.mostParts = mostWithUnevenSteps
+	}
 	s.work = newWorkBudget(g, s.traits.ExactModel)
 	ran := map[Size]point{}
 	for _, at := range slices.Concat(g.Swept, g.Others) {

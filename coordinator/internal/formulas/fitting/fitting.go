@@ -58,6 +58,7 @@ func Open(source *recommend.Source, planned plan.Fit) (*Fit, bool) {
 		Card:     answers.CardTotal(),
 		MaxPower: growth.MaxPower,
 	}
+	f.group.HasUnevenSteps = answers.MayHaveUnevenSteps()
 	if planned.IsOutdated {
 		f.group.Find = answers.EvidenceBeforeGrowth
 	}
@@ -139,24 +140,27 @@ func sizeOf(rec *registry.Record) envelope.Size {
 func (f *Fit) IsSlow() bool { return f.group.IsSlow() }
 
 // Draft returns quick formulas as they are stored. They serve until the group's first fit has finished.
-func (f *Fit) Draft() ([]proto.Coefficients, error) { return f.describe(f.draft()) }
+func (f *Fit) Draft() ([]proto.Coefficients, error) { return f.describe(f.draft(), nil) }
 
 // Finished returns the finished formulas as they are stored. None of their pieces has both sizes that runs vouch for
 // and others.
 func (f *Fit) Finished() ([]proto.Coefficients, error) {
 	g := f.group
 	g.Vouched = f.answers.Models.Vouched().Range
-	return f.describe(envelope.Fit(g))
+	formulas := envelope.Fit(g)
+	return f.describe(formulas, f.findStepsMargin(formulas))
 }
 
-func (f *Fit) describe(formulas []envelope.Formula) (items []proto.Coefficients, err error) {
+func (f *Fit) describe(formulas []envelope.Formula, forSteps *proto.StepsMargin) (items []proto.Coefficients, err error) {
 	needs := f.listNeeds(formulas)
 	for _, formula := range formulas {
 		c := formula.Coefficients
 		c.Group = f.Group
 		c.QuotaKind = f.Key.QuotaKind
 		c.Origin = f.Key.Origin
-		c.Model, err = json.Marshal(f.describeModel(formula))
+		model := f.describeModel(formula)
+		model.UnevenSteps = forSteps
+		c.Model, err = json.Marshal(model)
 		if err != nil {
 			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
 		}

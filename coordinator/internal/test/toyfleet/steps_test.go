@@ -1,7 +1,6 @@
 package toyfleet
 
 import (
-	"math"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -42,30 +41,6 @@ func TestOnlyTheLengthsThatAJobHasReachedAreTrusted(t *testing.T) {
 
 	wantStanding(r, r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]"}), "are trusted")
 	wantDoubt(r, ofLength(64), warning.FellShort, "length 50")
-}
-
-func TestAJobWithUnevenStepsGetsAMarginInQuotasAndFormulas(t *testing.T) {
-	t.Parallel()
-	capsAt := func(r *Rig, size facts.Size) []proto.Bytes {
-		piece, _ := PieceAt(r.ToyAnswers().Caps(sim.Driver), size)
-		return []proto.Bytes{r.askToy(sim.Driver, size.SeqLen).Quota, piece.Bytes(size.SeqLen, size.Batch)}
-	}
-	for _, search := range []string{"", "strategy: bisect"} {
-		m := Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: search}
-		even := NewToyRig(t, sim.Driver)
-		even.SweepToy(m)
-		uneven := reachUpTo(NewToyRig(t, sim.Driver), proto.MaxSeqLen)
-		uneven.SweepToy(m)
-		for _, size := range []facts.Size{ofLength(40), ofLength(48)} {
-			wantTrust(uneven, size)
-			for i, without := range capsAt(even, size) {
-				want := without + (without-even.Toy.Weights)/3
-				if got := capsAt(uneven, size)[i]; math.Abs(float64(got-want)) > 0.03*float64(want) {
-					t.Errorf("with %q, cap %d of %v is %s, want about %s", search, i, size, got, want)
-				}
-			}
-		}
-	}
 }
 
 func TestAFormulasMarginForUnevenStepsGoesByTheJobsOwnSettings(t *testing.T) {

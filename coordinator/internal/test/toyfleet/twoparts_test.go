@@ -1,7 +1,6 @@
 package toyfleet
 
 import (
-	"math"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -39,9 +38,9 @@ func TestArgumentsForASweepBringTheMarginForUnevenSteps(t *testing.T) {
 
 	r.SweepCommand("python job.py {seq_len} sweep: --quick", "seq_len: [32, 48]")
 	got := r.askCommand(40)
-	want := without + (got.Boundary-r.Toy.Weights)/3
-	if math.Abs(float64(got.Quota-want)) > float64(proto.DefaultStep) || !got.WarningList().Trusted() {
-		t.Errorf("got %s with %q, want about %s in place of %s", got.Quota, got.Warnings(), want, without)
+	wantMarginForSteps(t, got, without)
+	if !got.WarningList().Trusted() {
+		t.Errorf("it has the warnings %q", got.Warnings())
 	}
 }
 

@@ -121,9 +121,7 @@ func TestASmallerValueOfAnUpperLimitGetsTheNextLargerAnswer(t *testing.T) {
 
 	wantStanding(r, sweepLimit(r, "a", axes), "are trusted")
 	largest := wantLimit(r, "", 48)
-	if want := without.Quota + (without.Boundary-r.Toy.Weights)/3; largest.Quota < want {
-		t.Errorf("the quota is %s, and %s with the margin for steps of different sizes", largest.Quota, want)
-	}
+	wantMarginForSteps(t, largest, without.Quota)
 	for asked, swept := range map[int]int{1: 12, 6: 12, 12: 12, 13: 48, 30: 48, 48: 48} {
 		a := wantLimit(r, fmt.Sprint("new_tokens=", asked), swept)
 		if tokensOf(a.Params) != asked || a.UpperLimits["new_tokens"] != swept ||

@@ -1,0 +1,97 @@
+package models
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/internal/memory/orders"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// mostLongRuns is how many a Cache remembers.
+	mostLongRuns = 1 << 14
+	// screenedLongRuns is how many long runs of a formula's sample get the work of one quota.
+	screenedLongRuns = 2
+)
+
+// longRunKey is all that the replay of a long run depends on.
+type longRunKey struct {
+	model    proto.Digest
+	size     memorymodel.Size
+	settings allocator.Settings
+	from     proto.Bytes
+	work     int
+}
+
+// ReplayUnevenSteps returns how much more than its need inside the allocator a size may take in a whole run, whose
+// steps have any size up to it. It is false unless a trusted memory model gives those steps.
+func (s *Set) ReplayUnevenSteps(r Request, need proto.Bytes) (loss proto.Bytes, isReplayed bool) {
+	c := s.findModel(r.Size)
+	if c == nil || s.isOutdone() {
+		return 0, false
+	}
+
+	// Where the size needs more than the model says, its runs have tensors that the steps lack. They lose no less.
+	question := s.modelQuestion(Request{Size: r.Size, Options: Options{Quick: true, Work: r.Work}})
+	question.Cell.QuotaKind = proto.QuotaAllocator
+	predicted, err := s.replayer().Predict(c.Model, question)
+	if err != nil || predicted.Refused != "" {
+		return 0, false
+	}
+
+	key := longRunKey{
+		model:    c.Digest,
+		size:     memorymodel.SizeOf(question.Cell),
+		settings: s.Settings.Settings,
+		from:     min(need, predicted.Boundary.Boundary),
+		work:     memorymodel.LongRunWork,
+	}
+	if r.Screen {
+		key.work /= screenedLongRuns
+	}
+	run, err := s.Cache.longRuns.Load(key, cache.Limit{Values: mostLongRuns}, func() (memorymodel.LongRun, int, error) {
+		search := orders.Search{Settings: key.settings, From: key.from, Work: key.work}
+		run, err := s.replayer().ReplayLongRun(c.Model, key.size, search)
+		if errors.Is(err, allocator.ErrNoScaling) { // that will not change, so it is remembered as an empty run
+			err = nil
+		}
+		return run, 0, err
+	})
+	if err != nil || run.Cap == 0 {
+		return 0, false
+	}
+
+	question.AddWork(int64(run.Work))
+	return run.Cap - key.from + run.Allowance, true
+}
+
+// FindLargestTensor returns the largest temporary tensor in the smallest recording that is at least as large as a size.
+// It is false if there is none, or if that cannot be read.
+func (s *Set) FindLargestTensor(size facts.Size) (_ proto.Bytes, isKnown bool) {
+	var nearest *facts.Fact
+	for _, f := range slices.Concat(s.known.At(size).ListCells(), s.recorded()) {
+		isLarger := f.SeqLen >= size.SeqLen && f.Batch >= size.Batch
+		hasTrace := f.Recording != nil && f.Recording.Trace != ""
+		if isLarger && hasTrace && (nearest == nil || f.SeqLen*f.Batch < nearest.SeqLen*nearest.Batch) {
+			nearest = f
+		}
+	}
+	if nearest == nil || s.Recording == nil {
+		return 0, false
+	}
+
+	trace := nearest.Recording.Trace
+	largest, err := s.Cache.largestTensors.Load(trace, cache.Limit{Values: mostLongRuns}, func() (proto.Bytes, int, error) {
+		program, err := s.Recording(trace)
+		if err != nil {
+			return 0, 0, err
+		}
+		return proto.Bytes(program.LargestTemporary()), 0, nil
+	})
+	return largest, err == nil
+}

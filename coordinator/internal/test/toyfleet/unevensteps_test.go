@@ -1,0 +1,75 @@
+package toyfleet
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/memory/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func hasMarginFor(a answer.Recommendation, why string) bool {
+	return slices.ContainsFunc(a.Margins, func(m answer.Margin) bool { return m.Rule == sizing.InputOrders && m.Why == why })
+}
+
+// wantMarginForSteps expects that a quota exceeds the one for even steps by what a replayed long run has lost.
+func wantMarginForSteps(t *testing.T, got answer.Recommendation, without proto.Bytes) {
+	t.Helper()
+	forSteps := sizing.Margins(got.Margins).Total(sizing.InputOrders)
+	if !hasMarginFor(got, sizing.ReplayedUnevenSteps) || got.Quota != without+forSteps {
+		t.Errorf("the quota is %s with the margins %v, and %s for even steps", got.Quota, got.Margins, without)
+	}
+}
+
+func sweepEvenAndUneven(t *testing.T, m Matrix) (even, uneven *Rig) {
+	even = NewToyRig(t, sim.Driver)
+	even.SweepToy(m)
+	uneven = reachUpTo(NewToyRig(t, sim.Driver), proto.MaxSeqLen)
+	uneven.SweepToy(m)
+	return even, uneven
+}
+
+func TestAJobWithUnevenStepsGetsAMarginInQuotasAndFormulas(t *testing.T) {
+	t.Parallel()
+	even, uneven := sweepEvenAndUneven(t, Matrix{Name: "a", Axes: "seq_len: [32, 48]"})
+
+	for length := 32; length <= 48; length += 4 {
+		wantTrust(uneven, ofLength(length))
+		got := uneven.askToy(sim.Driver, length)
+		wantMarginForSteps(t, got, even.askToy(sim.Driver, length).Quota)
+
+		piece, _ := PieceAt(uneven.ToyAnswers().Caps(sim.Driver), ofLength(length))
+		if limit := piece.Bytes(length, 1); limit < got.Quota || limit > got.Quota+got.Boundary-uneven.Toy.Weights {
+			t.Errorf("at length %d the formula gives %s, and the quota is %s", length, limit, got.Quota)
+		}
+	}
+}
+
+func TestUnevenStepsWithoutAMemoryModelGetRoomForTheLargestTensors(t *testing.T) {
+	t.Parallel()
+	even, uneven := sweepEvenAndUneven(t, Matrix{Name: "a", Axes: "seq_len: [48]"})
+
+	got := uneven.askToy(sim.Driver, 48)
+	rest := got.Boundary - uneven.Toy.Weights
+	more := got.Quota - even.askToy(sim.Driver, 48).Quota
+	if !hasMarginFor(got, sizing.BoundedUnevenSteps) || more <= rest/3+proto.DefaultStep || more > rest+proto.DefaultStep {
+		t.Errorf("a job that needs %s beyond its weights gets the margins %v", rest, got.Margins)
+	}
+}
+
+func TestTheFormulaOfABisectedJobWithUnevenStepsCoversItsQuotas(t *testing.T) {
+	t.Parallel()
+	even, uneven := sweepEvenAndUneven(t, Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "strategy: bisect"})
+
+	for _, length := range []int{40, 48} {
+		wantTrust(uneven, ofLength(length))
+		quota := uneven.askToy(sim.Driver, length).Quota
+		piece, _ := PieceAt(uneven.ToyAnswers().Caps(sim.Driver), ofLength(length))
+		if without := even.askToy(sim.Driver, length).Quota; quota <= without || piece.Bytes(length, 1) < quota {
+			t.Errorf("length %d gets %s, %s from its formula and %s with even steps",
+				length, quota, piece.Bytes(length, 1), without)
+		}
+	}
+}
