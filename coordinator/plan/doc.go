@@ -54,6 +54,8 @@
 // does not show its body; a long one never is. Where no cell waits, the recordings of four lengths
 // become a program all the same, which answers questions for lengths that no matrix has.
 //
+// An estimate is replaced only by one that has what its trust rests on; see inputs.go.
+//
 // A recording that a program did not foresee makes it stale, before its own prediction
 // is committed: cells that are not settled stop using it, and record. Only quotas of
 // kind allocator are borrowed for, because the bytes of the other kinds are metered in a

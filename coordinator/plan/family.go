@@ -1,11 +1,9 @@
 package plan
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/answers/esmfold"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -159,7 +157,6 @@ func (f *family) findLargest() {
 // a scheduler asks of sizes that no matrix holds. See finalBuild.
 func (f *family) choose() {
 	p := f.program
-	inputs := f.fewInputs()
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
 	if recorded == 0 { // its recordings were guests, whose points now wait for their own
 		p = nil
@@ -171,7 +168,7 @@ func (f *family) choose() {
 		f.rule.card = f.recorded.last().donor.traits.card
 	}
 	isRefused := p != nil && p.Refused != "" && !p.NeedMore
-	isUpToDate := p.MadeFrom(digestsOf(inputs))
+	isUpToDate := func() bool { return uncovered > 0 && p.MadeFrom(digestsOf(f.interimInputs())) }
 	switch {
 	case !f.rule.trusted || (p != nil && p.Stale != ""):
 		f.rule.everyOpen = true
@@ -179,23 +176,26 @@ func (f *family) choose() {
 		f.rule.everyOpen = true
 	case f.estimated && f.swept <= mostRecorded:
 		f.rule.everyOpen = true
+	case f.awaitsLostInputs(): // a few cells need not wait for that
+		f.rule.everyOpen = open <= mostRecorded
 	case p == nil && (recorded+open <= designLengths || len(f.lengths) < fewestLengths && !f.variesBatch()):
 		f.rule.everyOpen = true // a program would save nothing, or there can be none
 	case p == nil && open == 0:
 	case p == nil:
 		f.picked = f.design()
-	case recorded >= mostInputs && (isUpToDate || len(p.Inputs) >= mostInputs):
+	case recorded >= mostInputs && (len(p.Inputs) >= mostInputs || isUpToDate()):
 		f.rule.everyUncovered = true
-	case uncovered > 0 && isUpToDate:
+	case isUpToDate():
 		f.picked = f.pickNext()
 	}
 	wanted := uncovered > 0 && !f.rule.everyOpen && !f.rule.everyUncovered && len(f.picked) == 0
 	hasAllRecordings := open == 0 && f.checking == 0 && !f.awaitsGuests()
 	switch {
+	case f.awaitsLostInputs():
 	case wanted:
-		f.build = f.newBuild(inputs, f.estimated)
+		f.build = f.newBuild(f.interimInputs(), f.estimated)
 	case hasAllRecordings && f.keepsModel():
-		f.build = f.buildAtRest(inputs)
+		f.build = f.buildAtRest(f.fewInputs())
 	}
 	f.rule.building = f.build != nil
 }
@@ -233,7 +233,7 @@ func (f *family) finalBuild(few []Input) *Build {
 	if mayBeExact && !isExactDue {
 		return nil
 	}
-	switch all := spreadInputs(f.recorded.all); {
+	switch all := f.estimateInputs(); {
 	case p.MadeFrom(digestsOf(all)):
 		return nil
 	case mayBeExact:
@@ -248,7 +248,7 @@ func (f *family) finalBuild(few []Input) *Build {
 // recordings are gone.
 func (f *family) replacingBuild(few []Input) *Build {
 	if f.estimated {
-		return f.newBuild(spreadInputs(f.recorded.all), true)
+		return f.newBuild(f.estimateInputs(), true)
 	}
 	return f.newBuild(few, false)
 }
@@ -269,43 +269,4 @@ func (f *family) records(pt *point) bool {
 // there is none.
 func unbuilt(p *registry.Program, inputs []proto.Digest) bool {
 	return p == nil || p.NeedMore && p.Stale == "" && !p.MadeFrom(inputs)
-}
-
-// fewInputs are the recordings that a program is made from, the cheapest first.
-func (f *family) fewInputs() []Input {
-	return spreadPoints(f.recorded.len(), mostInputs, f.recorded.at)
-}
-
-// spreadInputs returns all recordings, the cheapest first, unless they are too many or too large.
-func spreadInputs(recorded iter.Seq[*point]) []Input {
-	points, largest := slices.Collect(recorded), int64(1)
-	for _, pt := range points {
-		largest = max(largest, pt.donor.traits.trace.Events)
-	}
-	most := min(mostEstimateInputs, int(mostEstimateEvents/largest))
-	return spreadPoints(len(points), most, func(i int) *point { return points[i] })
-}
-
-// spreadPoints returns the recordings of some of n points: the first, the last, and others evenly between them.
-func spreadPoints(n, most int, at func(int) *point) []Input {
-	inputs := make([]Input, min(n, most))
-	for i := range inputs {
-		inputs[i] = at(i * (n - 1) / max(1, len(inputs)-1)).input()
-	}
-	return inputs
-}
-
-func (pt *point) input() Input {
-	return Input{
-		Trace:  pt.donor.traits.trace,
-		SeqLen: pt.cell.SeqLen,
-		Batch:  pt.cell.Batch,
-		Env:    pt.donor.record.ReplayedCell().AllocatorEnv(),
-		Cell:   pt.donor.record.Key,
-	}
-}
-
-// digestsOf are the inputs as the registry keeps them.
-func digestsOf(inputs []Input) []proto.Digest {
-	return lists.Distinct(inputs, func(in Input) proto.Digest { return in.Trace.Digest })
 }

@@ -77,7 +77,7 @@ func (f *family) buildFor(g *group) *Build {
 	if !f.estimated || !awaitsOthers || isBusy {
 		return nil
 	}
-	inputs := spreadInputs(f.recorded.all)
+	inputs := f.estimateInputs()
 	if !f.keepsModel() || len(inputs) < fewestCells || f.program.MadeFrom(digestsOf(inputs)) {
 		return nil
 	}

@@ -124,7 +124,7 @@ func (f *wholeFamily) arrange() {
 			}
 		}
 	}
-	inputs := spreadPoints(len(recorded), mostInputs, func(i int) *point { return recorded[i] })
+	inputs := inputsAt(spread(len(recorded), mostInputs), func(i int) *point { return recorded[i] })
 	fresh := newCensus()
 	fresh.estimated = estimated
 	for _, pt := range points {
@@ -153,9 +153,9 @@ func (f *wholeFamily) arrange() {
 	hasAllRecordings := len(open) == 0 && !checking
 	finished := hasAllRecordings && trusted && f.mayBuild()
 	asked := finished && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
-	asked = asked && !p.MadeFrom(digestsOf(spreadInputs(slices.Values(recorded))))
+	asked = asked && !p.MadeFrom(digestsOf(sampleInputs(recorded, nil)))
 	if finished && (estimated || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore)) {
-		inputs, estimated = spreadInputs(slices.Values(recorded)), true
+		inputs, estimated = sampleInputs(recorded, nil), true
 		asked = len(inputs) > 1 && !p.MadeFrom(digestsOf(inputs))
 	}
 	if wanted || asked {

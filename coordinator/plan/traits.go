@@ -19,7 +19,8 @@ type traits struct {
 	// able: it may be asked for a recording that others can use; out: it has
 	// been asked for one.
 	able, out bool
-	isCheck   bool
+	// isCheck: it is only a check run. wasCheck: it began as one, even if a matrix has its size by now.
+	isCheck, wasCheck bool
 	// again: it is measured again, and its recording is still to come.
 	again bool
 	// trace is its own recording, made at the log's index on this stack and
@@ -60,6 +61,7 @@ func traitsOf(rec *registry.Record) traits {
 	if f.isCheck = rec.IsCheck(); f.isCheck {
 		f.able = f.able && rec.Search.Strategy == proto.StrategyPredict
 	}
+	f.wasCheck = rec.Check != nil
 	f.shares = f.shares && !rec.RecordsItself
 	f.again = f.able && (rec.MustRecord() || rec.RecordsItself)
 	f.waits = f.shares && rec.Settled == nil && run == nil

@@ -244,6 +244,22 @@ func (m Map) Edges() (edges []Size) {
 	return append(edges, m.Padding.findStep(m.Recorded())...)
 }
 
+// Corners returns the smallest and the largest sizes of each side, and those that confirm the padding. A map that has
+// only these has the same span and the same gaps.
+func (m Map) Corners() []Size {
+	corners := m.Padding.findStep(m.Recorded())
+	for _, side := range m.Sides {
+		for _, s := range side {
+			hasSmaller := slices.ContainsFunc(side, func(other Size) bool { return other != s && other.IsAtMost(s) })
+			hasLarger := slices.ContainsFunc(side, func(other Size) bool { return other != s && s.IsAtMost(other) })
+			if !hasSmaller || !hasLarger {
+				corners = lists.AddNew(corners, s)
+			}
+		}
+	}
+	return corners
+}
+
 // IsPaddingConfirmed reports whether runs on both sides of one step have shown where the steps are. It is true of a job
 // without padding.
 func (m Map) IsPaddingConfirmed() bool { return m.Padding.isConfirmedBy(m.Recorded()) }

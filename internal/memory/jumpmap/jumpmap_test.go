@@ -28,6 +28,16 @@ func TestAJumpHoldsOnlyWhereItWasFound(t *testing.T) {
 	}
 }
 
+func TestTheCornersOfAMapHaveItsRegions(t *testing.T) {
+	corners := Map{Sides: [][]Size{{{50, 2}, {200, 2}, {100, 4}}, {{201, 2}, {101, 4}, {300, 4}}}}
+	if got := byTokens.Corners(); !slices.Equal(got, corners.Recorded()) {
+		t.Errorf("the corners are %v", got)
+	}
+	if got := corners.Regions(); !slices.Equal(got, byTokens.Regions()) {
+		t.Errorf("their regions are %+v", got)
+	}
+}
+
 func TestTwoRunsLocateAJumpAtAllBatchSizes(t *testing.T) {
 	m := Map{Sides: [][]Size{{{50, 1}, {128, 16}}, {{129, 1}, {300, 16}}}}
 	want := []proto.Jump{{SeqLen: proto.Range{128, 129}, Batch: proto.Range{1, 16}}}
