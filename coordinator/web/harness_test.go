@@ -241,3 +241,12 @@ func cell(length int) proto.Cell {
 	return proto.Cell{Workload: proto.Workload{Name: "esmfold"}, GPU: "NVIDIA H200", Driver: "580.1", SeqLen: length, Batch: 1,
 		Env: map[string]string{}, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 }
+
+func addGPU(origin proto.Origin, on stack) registry.Command {
+	gpu := registry.Sighting{
+		ID: proto.AgentID("gpu-" + on.driver), Host: "node-" + on.driver, Origin: origin, Online: true,
+		Seen: time.Now(), Stack: on.versions(), Card: proto.Card{Total: on.total},
+		Baseline: proto.Baseline{Context: on.baseline()},
+	}
+	return registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: []registry.Sighting{gpu}}}
+}

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
@@ -77,15 +76,6 @@ func TestEveryPageGivesTheVerdictOfTheAPI(t *testing.T) {
 			t.Errorf("%s was compared only where trusted is %v", page, slices.Collect(maps.Keys(verdicts)))
 		}
 	}
-}
-
-func addGPU(origin proto.Origin, on stack) registry.Command {
-	gpu := registry.Sighting{
-		ID: proto.AgentID("gpu-" + on.driver), Host: "node-" + on.driver, Origin: origin, Online: true,
-		Seen: time.Now(), Stack: on.versions(), Card: proto.Card{Total: on.total},
-		Baseline: proto.Baseline{Context: on.baseline()},
-	}
-	return registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: []registry.Sighting{gpu}}}
 }
 
 // question is one job in the words of the API, and in those of the pages.

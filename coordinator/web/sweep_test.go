@@ -148,3 +148,30 @@ func TestASweepsPageHasTheStandingOfTheAPI(t *testing.T) {
 		t.Errorf("a sweep without a result has the standing %+v, and the page:\n%s", standing, page)
 	}
 }
+
+func TestTheRowOfASweepThatOverflowsSaysNotTrusted(t *testing.T) {
+	n := newNode(t, false)
+	on := oldH200
+	large := cell(4000)
+	large.Driver = on.driver
+	n.apply(addGPU(proto.OriginSimulated, on))
+	n.sweep("large", large)
+
+	key := registry.Key{Origin: proto.OriginSimulated, Cell: large.ID()}
+	requests := []registry.IssueRequest{{Key: key, Kind: proto.TaskRecord, TimeoutSeconds: 60}}
+	n.apply(registry.Command{Issue: &registry.Issue{Seen: n.View().AppliedIndex, Requests: requests}})
+	task := n.View().Records.Get(key).Open[0].Task
+	n.apply(registry.Command{TakeResult: &registry.TakeResult{Result: proto.Result{
+		Task: task.ID, Protocol: task.Protocol, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin,
+		Kind: task.Kind, Agent: "sim-1", Stack: on.versions(), Card: proto.Card{Total: on.total},
+		Outcome: proto.OutcomeOOMDevice,
+	}}})
+	if page := n.shows("/sweeps"); strings.Contains(page, "not trusted") {
+		t.Errorf("a sweep that is still running has a verdict:\n%s", page)
+	}
+
+	failed := registry.Settlement{State: proto.CellFailed, Reason: "needs more memory than the card has"}
+	n.apply(registry.Command{Settle: &registry.Settle{Key: key, Runs: 1, Settlement: failed}})
+	n.shows("/sweeps/s1", "not trusted", "none of its cells fits the GPU")
+	n.shows("/sweeps", `href="/sweeps/s1">not trusted`, "1 failed")
+}

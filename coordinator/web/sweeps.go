@@ -25,7 +25,12 @@ type sweepRow struct {
 	LacksAgent bool
 	// Warnings say in a few words what Home warns of, other than a rollout or a missing agent.
 	Warnings []string
+	// FailedUntrusted says that it has only failed cells, and that its matrix is not trusted. Home does not warn of
+	// cells that merely do not fit the card.
+	FailedUntrusted bool
 }
+
+const notTrustedLabel = "not trusted"
 
 // NeedsAction implements listed.
 func (s sweepRow) NeedsAction() bool {
@@ -104,7 +109,10 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), findingsWithin)
 	defer cancel()
 	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow {
-		return sweepRow{s, bySweep[s.Matrix.ID], lacksAgent(ctx, client, s), warnings[s.Matrix.ID]}
+		row := sweepRow{Summary: s, Rollouts: bySweep[s.Matrix.ID], Warnings: warnings[s.Matrix.ID]}
+		row.LacksAgent = lacksAgent(ctx, client, s)
+		row.FailedUntrusted = !slices.Contains(row.Warnings, notTrustedLabel) && hasFailedUntrusted(ctx, client, s)
+		return row
 	})
 	shown := newList(rows, sweepColumns(), r.URL.Query(), historyRows)
 	return sweepsData{listWithPolicies[sweepRow]{shown, rollouts.Policies, rollouts.Blocked}, checked.Notes}, nil
@@ -140,7 +148,7 @@ func listWarnings(
 func labelFinding(kind health.Kind) string {
 	return cmp.Or(map[health.Kind]string{
 		health.CellsFailed:      "cells failed",
-		health.ResultsOutdated:  "not trusted",
+		health.ResultsOutdated:  notTrustedLabel,
 		health.JobChanged:       "job changed",
 		health.ResultsUnwatched: "job not watched",
 	}[kind], "see Health")
@@ -155,6 +163,17 @@ func lacksAgent(ctx context.Context, client *api.Client, s registry.Summary) boo
 	areAllSetAside := len(progress.Waits) == 1 && progress.Waits[0].Cause == proto.StopSetAside
 	return areAllSetAside ||
 		slices.ContainsFunc(progress.Waits, func(w proto.Wait) bool { return w.Reason == proto.WaitNoAgent })
+}
+
+// hasFailedUntrusted reports whether a sweep has only failed cells, and its own page says "not trusted". A later sweep
+// of its matrix may have mended that.
+func hasFailedUntrusted(ctx context.Context, client *api.Client, s registry.Summary) bool {
+	hasOnlyFailed := s.Counts.Failed > 0 && s.Counts.Failed+s.Counts.Cancelled == s.Counts.Total
+	if !hasOnlyFailed || ctx.Err() != nil {
+		return false
+	}
+	found, err := client.Standing(ctx, s.Matrix.ID)
+	return err == nil && len(found.Causes) > 0
 }
 
 func sweepColumns() []column[sweepRow] {
