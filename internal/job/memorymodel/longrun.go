@@ -11,6 +11,8 @@ const (
 	// a second. It ends earlier once longRunPasses orders in a row have fitted.
 	LongRunWork   = 1 << 22
 	longRunPasses = 4000
+	// longRunHeadroom takes in the caps that a quota's other margins lead to.
+	longRunHeadroom = 0.08
 	// expandableSlowdown is how many times as long a replay takes with expandable segments, where the order matters less.
 	expandableSlowdown = 4
 	// The more orders have been replayed, the less a rarer one exceeds their worst. So the allowance falls from a
@@ -51,6 +53,7 @@ func (r Replayer) ReplayLongRun(m Model, s Size, search orders.Search) (_ LongRu
 	}
 
 	search.Passes = longRunPasses
+	search.Headroom = longRunHeadroom
 	search.Stop = r.Stop
 	if search.Settings.Expandable {
 		search.Work /= expandableSlowdown

@@ -11,6 +11,7 @@
 package orders
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -39,6 +40,9 @@ type Search struct {
 	Settings allocator.Settings
 	// From is the lowest cap to try.
 	From proto.Bytes
+	// Headroom is the share above the cap so far within which some orders are tried. An order that fits one cap may
+	// fail under a higher one, at which the allocator empties its cache later, and a job gets more than is found here.
+	Headroom float64
 	// Passes orders in a row must fit, unless Work allocations and frees have been replayed first.
 	Passes, Work int
 	// Stop, if set, ends the search early. Its result is then of no use.
@@ -64,15 +68,25 @@ func (l Loop) FindCap(s Search) Found {
 	for passes := 0; passes < s.Passes && hasWorkLeft() && goesOn(); found.Orders++ {
 		order := l.Draw(random)
 		passes++
-		for raise := found.Cap / 200; found.Cap < highest && goesOn(); raise += raise / 2 {
-			if l.fits(order, s.Settings, int64(found.Cap), &found.Work) {
+
+		limit := found.Cap + s.findExtra(found)
+		for raise := limit / 200; limit < highest && goesOn(); raise += raise / 2 {
+			if l.fits(order, s.Settings, int64(limit), &found.Work) {
 				break
 			}
-			found.Cap = (found.Cap + raise + 1).RoundUp(proto.DefaultStep)
+			limit = (limit + raise + 1).RoundUp(proto.DefaultStep)
+			found.Cap = limit
 			passes = 0
 		}
 	}
 	return found
+}
+
+// findExtra returns how far above the cap so far the next order is tried. The amounts are spread over the headroom, most
+// densely at its lower end.
+func (s Search) findExtra(sofar Found) proto.Bytes {
+	_, x := math.Modf(float64(sofar.Orders) * math.Phi)
+	return proto.Bytes(x * x * s.Headroom * float64(sofar.Cap)).RoundDown(proto.DefaultStep)
 }
 
 // fits reports whether the steps, in this order, fit in a cap. It adds the number of its actions to work.

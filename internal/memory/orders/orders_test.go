@@ -1,0 +1,31 @@
+package orders
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestHeadroomFindsAFailBandAboveACapThatFits(t *testing.T) {
+	const mib = 1 << 20
+	// Under 1050 MiB, the second block makes the allocator give the first one's segment back. Otherwise the third
+	// block settles in that segment, and leaves no room for the last.
+	step := NewStep([]Block{
+		{Size: 500 * mib, Born: 0, Freed: 0.1},
+		{Size: 550 * mib, Born: 0.2, Freed: 0.5},
+		{Size: 20 * mib, Born: 0.3, Freed: 0.9},
+		{Size: 600 * mib, Born: 0.6, Freed: 0.7},
+	}, nil)
+	loop := Loop{Fixed: NewStep(nil, nil), Draw: func(*rand.Rand) []Turn { return []Turn{{Step: step, Scale: 1}} }}
+	search := Search{From: 1000 * proto.MiB, Passes: 100, Work: 1 << 20}
+
+	if found := loop.FindCap(search); found.Cap != search.From {
+		t.Fatalf("without headroom the cap is %s, want %s", found.Cap, search.From)
+	}
+
+	search.Headroom = 0.08
+	if found := loop.FindCap(search); found.Cap < 1100*proto.MiB || found.Cap > 1130*proto.MiB {
+		t.Errorf("the cap is %s, want one just above the band from 1050 to 1100 MiB", found.Cap)
+	}
+}
