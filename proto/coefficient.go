@@ -90,6 +90,9 @@ type StepsMargin struct {
 	Share float64 `json:"share"`
 }
 
+// Of returns the margin of an amount that exceeds the job's weights by so much.
+func (m StepsMargin) Of(rest Bytes) Bytes { return m.Fixed + Bytes(m.Share*float64(max(0, rest))) }
+
 // Checked says how a formula was tested at sizes outside its matrix.
 type Checked struct {
 	// Runs counts the group's check runs: runs at sizes that the fit had not seen. Clients of version 0.5.0

@@ -80,11 +80,11 @@ func (q *Query) boundUnevenSteps(rest proto.Bytes) proto.Bytes {
 		}
 	}
 
+	most := proto.Bytes(sizing.MostLossShare(isExpandable) * float64(rest))
+	formula, hasFormula := q.FindCapFormula()
 	isForNextFit := q.Options.Screen // which must not build on the last one
-	if formula, hasFormula := q.FindCapFormula(); hasFormula && !isForNextFit {
-		if stored := formula.Fit.UnevenSteps(); stored != nil {
-			return stored.Fixed + proto.Bytes(stored.Share*float64(rest))
-		}
+	if !hasFormula || isForNextFit || formula.Fit.UnevenSteps() == nil {
+		return most
 	}
-	return proto.Bytes(sizing.MostLossShare(isExpandable) * float64(rest))
+	return min(most, formula.Fit.UnevenSteps().Of(rest))
 }

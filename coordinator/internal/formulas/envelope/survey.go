@@ -32,9 +32,9 @@ const (
 	firstSample = 48
 	// Each round of check runs makes a draft, and jumps cut it into many boxes. Those share mostInDraft sizes.
 	fewestInDraft, mostInDraft = 8, 4 * firstSample
-	// mostWithUnevenSteps is how many formulas a job with such steps may have. Each needs a full sample of its own, and
-	// saves little beside the margin for those steps, which is the same for all.
-	mostWithUnevenSteps = 2
+	// A job with uneven steps gets only fewestSizes and mostWithUnevenSteps formulas. More would cost several times
+	// the work, and save little beside the margin for those steps.
+	mostWithUnevenSteps = 3
 	// climbs is how many rounds of neighbours are added to a sample.
 	climbs = 4
 	// estimatedSizes is the budget of a group without a memory model. Each final part without one gets as many more.
@@ -63,9 +63,6 @@ type survey struct {
 
 func newSurvey(g Group) *survey {
 	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name), mostParts: mostFormulas}
-	if g.HasUnevenSteps {
-		s.mostParts = mostWithUnevenSteps
-	}
 	s.work = newWorkBudget(g, s.traits.ExactModel)
 	ran := map[Size]point{}
 	for _, at := range slices.Concat(g.Swept, g.Others) {
@@ -90,6 +87,10 @@ func newSurvey(g Group) *survey {
 	default:
 		s.budget = max(eventBudget/cost, min(fewestSizes, mostEvents/cost))
 		s.fillsSamples = s.budget >= fewestSizes
+	}
+	if g.HasUnevenSteps {
+		s.budget = min(s.budget, fewestSizes)
+		s.mostParts = mostWithUnevenSteps
 	}
 	return s
 }
@@ -157,6 +158,9 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	affordable := budgets * s.budget
 	if !s.Draft && s.Events > 0 && !isRough {
 		affordable = max(budgets*(eventBudget/s.costOfSize()), 2*s.budget)
+	}
+	if s.HasUnevenSteps {
+		affordable = 2 * s.budget
 	}
 	if sizes > affordable {
 		sizes, s.screens = s.budget*3/4, true

@@ -1,9 +1,7 @@
 package fitting
 
 import (
-	"cmp"
 	"math"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulas/envelope"
@@ -21,13 +19,12 @@ type stepsLoss struct{ rest, loss proto.Bytes }
 // findStepsMargin returns the margin that covers the worst of a sample of the formulas' sizes, or nil if the job's
 // steps do not differ.
 func (f *Fit) findStepsMargin(formulas []envelope.Formula) *proto.StepsMargin {
-	if !f.group.HasUnevenSteps {
+	if !f.group.HasUnevenSteps || len(formulas) == 0 {
 		return nil
 	}
 
-	sizes := formulaset.Sizes(lists.Map(formulas, func(c envelope.Formula) proto.Domain { return c.Domain }))
 	var sample []stepsLoss
-	for _, size := range spreadSizes(sizes) {
+	for _, size := range spreadSizes(lists.Map(formulas, func(c envelope.Formula) proto.Domain { return c.Domain })) {
 		if rest, loss := f.answers.LossToUnevenSteps(size); rest > 0 {
 			sample = append(sample, stepsLoss{rest, loss})
 		}
@@ -35,14 +32,11 @@ func (f *Fit) findStepsMargin(formulas []envelope.Formula) *proto.StepsMargin {
 	if len(sample) == 0 {
 		return nil
 	}
-	return coverLosses(sample)
+	return new(coverLosses(sample))
 }
 
-// spreadSizes returns the smallest and the largest of some sizes, and others that are spread evenly between them.
+// spreadSizes returns a sample of some sizes: the corners of their span, and others that are spread evenly.
 func spreadSizes(sizes formulaset.Sizes) (spread []facts.Size) {
-	if len(sizes) == 0 {
-		return nil
-	}
 	span := sizes.Span()
 	add := func(ofLength, ofBatch float64) {
 		pick := func(r proto.Range, share float64) int { return min(r[1], r[0]+int(share*float64(r[1]-r[0]+1))) }
@@ -52,27 +46,38 @@ func spreadSizes(sizes formulaset.Sizes) (spread []facts.Size) {
 		}
 	}
 
-	add(0, 0)
-	add(1, 1)
-	const mostTries = 16 * sampledLongRuns // the formulas may leave much of their span out
-	for i := 1.0; i <= mostTries && len(spread) < sampledLongRuns; i++ {
-		add(math.Mod(i*math.Phi, 1), math.Mod(i*math.Sqrt2, 1))
+	for _, corner := range [][2]float64{{0, 0}, {0, 1}, {1, 0}, {1, 1}} {
+		add(corner[0], corner[1])
+	}
+
+	const triesPerSize = 16 // the sizes may leave much of their span out
+	for i := 1; i <= triesPerSize*sampledLongRuns && len(spread) < sampledLongRuns; i++ {
+		add(math.Mod(float64(i)*math.Phi, 1), math.Mod(float64(i)*math.Sqrt2, 1))
 	}
 	return spread
 }
 
-// coverLosses returns a margin that is at least each loss. Its share comes from the larger half of the sample, because
-// a small size can lose several times its tensors to a single segment of 20 MiB. The fixed part covers that.
-func coverLosses(sample []stepsLoss) *proto.StepsMargin {
-	slices.SortStableFunc(sample, func(a, b stepsLoss) int { return cmp.Compare(a.rest, b.rest) })
+// coverLosses returns the margin that is at least each loss, and the smallest on average. It may have a fixed part,
+// because a small size can lose several times its tensors to a single segment of 20 MiB.
+func coverLosses(all []stepsLoss) (best proto.StepsMargin) {
+	const mostPercent = 200
 
-	margin := &proto.StepsMargin{}
-	for _, s := range sample[len(sample)/2:] {
-		margin.Share = max(margin.Share, math.Ceil(100*float64(s.loss)/float64(s.rest))/100)
+	var meanRest proto.Bytes
+	for _, s := range all {
+		meanRest += s.rest / proto.Bytes(len(all))
 	}
-	for _, s := range sample {
-		lack := s.loss - proto.Bytes(margin.Share*float64(s.rest))
-		margin.Fixed = max(margin.Fixed, lack.RoundUp(proto.DefaultStep))
+
+	for percent := range mostPercent + 1 {
+		byShare := proto.StepsMargin{Share: float64(percent) / 100}
+		margin := byShare
+		for _, s := range all {
+			if left := s.loss - byShare.Of(s.rest); left > margin.Fixed {
+				margin.Fixed = left.RoundUp(proto.DefaultStep)
+			}
+		}
+		if percent == 0 || margin.Of(meanRest) < best.Of(meanRest) {
+			best = margin
+		}
 	}
-	return margin
+	return best
 }
