@@ -13,7 +13,7 @@ const (
 	longRunPasses = 4000
 	// longRunHeadroom takes in the caps that a quota's other margins lead to.
 	longRunHeadroom = 0.08
-	// expandableSlowdown is how many times as long a replay takes with expandable segments, where the order matters less.
+	// expandableSlowdown is how many times as long a replay takes with expandable segments.
 	expandableSlowdown = 4
 	// The more orders have been replayed, the less a rarer one exceeds their worst. So the allowance falls from a
 	// quarter of what they have lost, with up to fewOrders, to a sixteenth with manyOrders.

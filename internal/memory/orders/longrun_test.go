@@ -17,8 +17,9 @@ type job func(lengths []int, batch int) []allocator.Event
 // score is a language model that scores texts. Two tensors of logits take most of its memory.
 func score(lengths []int, batch int) (events []allocator.Event) {
 	alloc := func(bytes int) allocator.Event {
-		events = append(events, allocator.Event{Action: allocator.Alloc, Addr: uint64(len(events) + 1), Size: int64(bytes)})
-		return events[len(events)-1]
+		e := allocator.Event{Action: allocator.Alloc, Addr: uint64(len(events) + 1), Size: int64(bytes)}
+		events = append(events, e)
+		return e
 	}
 	free := func(blocks ...allocator.Event) {
 		for _, e := range blocks {
@@ -179,7 +180,8 @@ func TestAnotherEpochHoldsNoMoreThanTheFirst(t *testing.T) {
 	loop, _ := findCap(t, predict(t, train(keepsAll), 5, 453, 7))
 
 	// Expandable segments lose only parts of pages, so the cap shows what the tensors hold.
-	found := loop.FindCap(Search{Settings: allocator.Settings{Expandable: true}, From: loop.Peak, Passes: 100, Work: 1 << 20})
+	expandable := allocator.Settings{Expandable: true}
+	found := loop.FindCap(Search{Settings: expandable, From: loop.Peak, Passes: 100, Work: 1 << 20})
 	if found.Cap > loop.Peak+80*proto.MiB {
 		t.Errorf("tensors of %s get a cap of %s", loop.Peak, found.Cap)
 	}

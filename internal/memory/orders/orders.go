@@ -82,8 +82,8 @@ func (l Loop) FindCap(s Search) Found {
 	return found
 }
 
-// findExtra returns how far above the cap so far the next order is tried. The amounts are spread over the headroom, most
-// densely at its lower end.
+// findExtra returns how far above the cap so far the next order is tried. The amounts are spread over the headroom,
+// most densely at its lower end.
 func (s Search) findExtra(sofar Found) proto.Bytes {
 	_, x := math.Modf(float64(sofar.Orders) * math.Phi)
 	return proto.Bytes(x * x * s.Headroom * float64(sofar.Cap)).RoundDown(proto.DefaultStep)

@@ -111,6 +111,9 @@ func (e Evidence) Add(rule Rule, bytes proto.Bytes, why string) Evidence {
 	return e
 }
 
+// Added returns what Add and Allow have added under a rule.
+func (e Evidence) Added(rule Rule) proto.Bytes { return e.added.Total(rule) }
+
 func (e Evidence) step() proto.Bytes { return cmp.Or(e.Step, proto.DefaultStep) }
 
 // AllocatorNeed returns the allocator's part of Need.

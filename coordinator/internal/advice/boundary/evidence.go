@@ -35,7 +35,8 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		case 1:
 			why = fmt.Sprintf("a replay of this cell's recording needs %s", highest)
 		}
-		more := highest - f.Boundary
+		// A recording has the usual workspaces, for which a job that can do without them has its margin already.
+		more := highest - f.Boundary - e.Added(sizing.Workspaces)
 		// What high runs have added to the boundary is a part of the noise.
 		if rest := q.Noise() - f.Excess; rest > more {
 			more = rest

@@ -28,8 +28,9 @@ func (q *Query) AllowForUnevenSteps(f Finding) Finding {
 
 // FindStepsMargin returns what a finding's margins lack for a whole run whose steps differ in size.
 func (q *Query) FindStepsMargin(f Finding) sizing.Margin {
-	need := f.SizingEvidence().AllocatorNeed()
-	given := sizing.Margins(f.Margins).Total(sizing.InputOrders)
+	margins := sizing.Margins(f.Margins)
+	need := f.SizingEvidence().AllocatorNeed() + margins.Total(sizing.Workspaces) // a memory model has those too
+	given := margins.Total(sizing.InputOrders)
 	if f.Stream != nil && f.Stream.Alone > 0 { // the orders of its listed inputs have lost some already
 		lost := max(0, f.Boundary-f.Stream.Alone)
 		need -= lost

@@ -16,7 +16,7 @@ func sweepLengths(boundaries ...int) (fleet advicetest.Fleet) {
 	return fleet
 }
 
-// These rules are in docs/reference/answers.md, under "Runs that no model explains".
+// These rules are in doc.go.
 func TestWhatASizeGetsBetweenRunsThatBend(t *testing.T) {
 	batchSteps := advicetest.Swept(
 		viewtest.Measured(100, 2000).AtBatch(2),

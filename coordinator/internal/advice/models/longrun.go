@@ -86,7 +86,8 @@ func (s *Set) FindLargestTensor(size facts.Size) (_ proto.Bytes, isKnown bool) {
 	}
 
 	trace := nearest.Recording.Trace
-	largest, err := s.Cache.largestTensors.Load(trace, cache.Limit{Values: mostLongRuns}, func() (proto.Bytes, int, error) {
+	most := cache.Limit{Values: mostLongRuns}
+	largest, err := s.Cache.largestTensors.Load(trace, most, func() (proto.Bytes, int, error) {
 		program, err := s.Recording(trace)
 		if err != nil {
 			return 0, 0, err

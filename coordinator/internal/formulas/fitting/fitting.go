@@ -151,7 +151,9 @@ func (f *Fit) Finished() ([]proto.Coefficients, error) {
 	return f.describe(formulas, f.findStepsMargin(formulas))
 }
 
-func (f *Fit) describe(formulas []envelope.Formula, forSteps *proto.StepsMargin) (items []proto.Coefficients, err error) {
+func (f *Fit) describe(
+	formulas []envelope.Formula, forSteps *proto.StepsMargin,
+) (items []proto.Coefficients, err error) {
 	needs := f.listNeeds(formulas)
 	for _, formula := range formulas {
 		c := formula.Coefficients

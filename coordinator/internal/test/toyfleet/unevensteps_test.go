@@ -11,7 +11,8 @@ import (
 )
 
 func hasMarginFor(a answer.Recommendation, why string) bool {
-	return slices.ContainsFunc(a.Margins, func(m answer.Margin) bool { return m.Rule == sizing.InputOrders && m.Why == why })
+	isIt := func(m answer.Margin) bool { return m.Rule == sizing.InputOrders && m.Why == why }
+	return slices.ContainsFunc(a.Margins, isIt)
 }
 
 // wantMarginForSteps expects that a quota exceeds the one for even steps by what a replayed long run has lost.
@@ -54,7 +55,8 @@ func TestUnevenStepsWithoutAMemoryModelGetRoomForTheLargestTensors(t *testing.T)
 	got := uneven.askToy(sim.Driver, 48)
 	rest := got.Boundary - uneven.Toy.Weights
 	more := got.Quota - even.askToy(sim.Driver, 48).Quota
-	if !hasMarginFor(got, sizing.BoundedUnevenSteps) || more <= rest/3+proto.DefaultStep || more > rest+proto.DefaultStep {
+	isInRange := rest/3+proto.DefaultStep < more && more <= rest+proto.DefaultStep
+	if !hasMarginFor(got, sizing.BoundedUnevenSteps) || !isInRange {
 		t.Errorf("a job that needs %s beyond its weights gets the margins %v", rest, got.Margins)
 	}
 }
