@@ -28,12 +28,14 @@ func limitToUpperBound(q *Query, f Finding) Finding {
 	if isExactReplay && bound.CellState != proto.CellAdaptive {
 		return f
 	}
-	quotaOf := func(f Finding) proto.Bytes { return sizing.Size(q.Describe(f), q.Card.Asked).Quota }
-	if quotaOf(bound) < quotaOf(f) {
+	if q.quotaOf(bound) < q.quotaOf(f) {
 		return bound
 	}
 	return f
 }
+
+// quotaOf returns a finding's boundary with its margins.
+func (q *Query) quotaOf(f Finding) proto.Bytes { return sizing.Size(q.Describe(f), q.Card.Asked).Quota }
 
 func (q *Query) findUpperBound() Finding {
 	bounds := *q

@@ -1,6 +1,7 @@
 package boundary
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
@@ -57,7 +58,7 @@ func model(q *Query) (f Finding) {
 	}
 	var failures warning.List
 	remarks := q.Models.Predict(q.Request(), func(p models.Prediction) bool {
-		f = q.usePrediction(p)
+		f = q.limitToCeiling(q.usePrediction(p))
 		if !f.IsFound() {
 			failures = failures.With(f.Warnings...)
 		}
@@ -99,6 +100,25 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 		return f.Remark("most test runs needed less than the memory model said: sweep this size for a lower cap")
 	}
 	return f
+}
+
+// limitToCeiling returns a prediction or, if that gives a lower cap, what the runs up to the next larger one needed.
+// It takes a refuted memory model for that; see models.Set.FindCeiling.
+func (q *Query) limitToCeiling(predicted Finding) Finding {
+	boundary, larger := q.Models.FindCeiling(q.Size)
+	if larger == nil || !predicted.IsFound() {
+		return predicted
+	}
+
+	f := NewFinding(answer.BasisNeighbour, proto.Boundary{Boundary: boundary, BandsKnown: true})
+	f.Torch = cmp.Or(larger.Torch, q.MeasuredTorch)
+	f.Allowances.Kind = sizing.Sparse
+	f.Evidence = []answer.Evidence{larger.Cite(q.Now)}
+	f.Evidence[0].Detail = fmt.Sprintf("the next larger run; none up to it needed more than %s", boundary)
+	if q.quotaOf(predicted) <= q.quotaOf(f) {
+		return predicted
+	}
+	return f.Remark("an estimate from the next larger run, since the memory model lay far above a test run")
 }
 
 // ReplayBuiltIn is the source for the memory model of built-in data.

@@ -94,6 +94,27 @@ func (g Group) ListGuessZone(guessed proto.Range, sizes proto.Domain) []Zone {
 	return []Zone{{formulaset.Sizes{zone}, "where tensors are guessed", smallest}}
 }
 
+const whyHigh = "where far more is predicted than a larger run needed"
+
+// ListHighZones returns a zone for each of some domains that begin with a prediction far above what a larger run
+// needed. They wait for the planned runs, which mostly show the same. A model that a run has refuted gets as many more
+// runs as one that has missed, and no more. listHigh may be slow.
+func (g Group) ListHighZones(listHigh func() []proto.Domain, isRefuted bool) (zones []Zone) {
+	room := g.Limit - len(g.Runs)
+	if isRefuted {
+		room = min(room, g.Planned+FewestAfterMiss-len(g.Runs))
+	}
+	if len(g.Runs) < g.Planned || room <= 0 {
+		return nil
+	}
+
+	high := listHigh()
+	for _, d := range high[:min(len(high), room)] {
+		zones = append(zones, Zone{formulaset.Sizes{d}, whyHigh, smallest})
+	}
+	return zones
+}
+
 // addInZones adds up to room sizes to a round, so that it has one for each zone. One size may serve several.
 func (c *chooser) addInZones(picks []Pick, room int) []Pick {
 	most := len(picks) + room

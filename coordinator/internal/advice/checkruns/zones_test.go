@@ -82,3 +82,39 @@ func TestAWideGuessIsHalvedOnceThePlannedRunsAreDone(t *testing.T) {
 		}
 	}
 }
+
+func TestPredictionsThatAreFarTooHighGetRunsOnceThePlannedOnesAreDone(t *testing.T) {
+	listHigh := func() []proto.Domain {
+		return []proto.Domain{
+			{SeqLen: proto.Range{96, 128}, Batch: proto.Range{1, 1}},
+			{SeqLen: proto.Range{207, 255}, Batch: proto.Range{1, 1}},
+		}
+	}
+	for name, c := range map[string]struct {
+		runs      int
+		isRefuted bool
+		want      []int
+	}{
+		"before the planned runs":          {2, false, nil},
+		"after them":                       {3, true, []int{96, 207}},
+		"a refuted model's last run":       {8, true, []int{96}},
+		"a refuted model has had its runs": {9, true, nil},
+		"no run has refuted it yet":        {9, false, []int{96, 207}},
+		"at the limit":                     {24, false, nil},
+	} {
+		g := Group{Swept: []Size{{SeqLen: 64, Batch: 1}, {SeqLen: 256, Batch: 1}}, Limit: 24, Planned: 3}
+		g.Runs = make([]Run, c.runs)
+		g.Usable = func(Size) bool { return true }
+		g.Zones = g.ListHighZones(listHigh, c.isRefuted)
+
+		var got []int
+		for _, pick := range NextRound(g) {
+			if pick.Why == whyHigh {
+				got = append(got, pick.SeqLen)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

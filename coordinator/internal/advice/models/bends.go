@@ -36,7 +36,7 @@ func (s *Set) BoundForEstimate(size facts.Size) Bound {
 // ListBentRuns returns the recorded sizes, the smallest first, if the quotas may jump just after each. Otherwise it
 // returns none.
 func (s *Set) ListBentRuns() []facts.Size {
-	if s.modelBends().IsZero() {
+	if s.modelBends().IsZero() && !s.isRefuted() {
 		return nil
 	}
 	return lists.Map(s.recorded(), func(f *facts.Fact) facts.Size { return f.Size })

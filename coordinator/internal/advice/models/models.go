@@ -83,6 +83,9 @@ type learned struct {
 	// isOutdone reports whether estimates from the swept cells have served the check runs better than the model.
 	isOutdone func() bool
 	recorded  func() []*facts.Fact
+	// ceilings limit the predictions of a model once it isRefuted.
+	ceilings  func() []Ceiling
+	isRefuted func() bool
 	// These are what the memory model, and what an estimate, leaves unexplained of the recorded cells.
 	modelBends    func() modelBends
 	estimateBends func() jumps.Bends
@@ -104,6 +107,8 @@ func Open(known *facts.Knowledge, settings Settings, tools Tools) *Set {
 		foresight:     sync.OnceValue(s.findForesight),
 		isOutdone:     sync.OnceValue(s.findIfOutdone),
 		recorded:      sync.OnceValue(s.listRecorded),
+		ceilings:      sync.OnceValue(s.listCeilings),
+		isRefuted:     sync.OnceValue(s.findIfRefuted),
 		modelBends:    sync.OnceValue(s.findModelBends),
 		estimateBends: sync.OnceValue(func() jumps.Bends { return s.findBends(jumps.Map{}, false) }),
 		modelShare:    sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),

@@ -78,6 +78,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 		span := sizes.Span()
 		g.Zones = append(g.Zones, g.ListGuessZone(f.answers.Models.FindWidestGuess(span.Batch[1]), span)...)
 	}
+	g.Zones = append(g.Zones, g.ListHighZones(f.answers.Models.ListFarTooHigh, f.answers.Models.IsRefuted())...)
 	g.Jumps = f.describeJumps(wanted)
 	g.MayHaveSteps = !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel
 	return g
@@ -132,13 +133,15 @@ func (f *Fit) findRecord(cell proto.Cell) *registry.Record {
 	return f.view.Records.Get(registry.Key{Origin: f.Key.Origin, Cell: cell.ID()})
 }
 
-// fitsCard reports whether the draft covers a size, and gives it no more than the card has.
+// fitsCard reports whether the draft covers a size, and gives it no more than the card has. An amount far above
+// what a larger run needed does not count, since only a run shows whether it is right.
 func (f *Fit) fitsCard(size facts.Size) bool {
 	formulas := lists.Keep(f.draft(), func(c envelope.Formula) bool {
 		return c.Domain.Contains(size.SeqLen, size.Batch)
 	})
 	exceeds := func(c envelope.Formula) bool {
-		return f.group.Card > 0 && c.Bytes(size.SeqLen, size.Batch) > f.group.Card
+		amount := c.Bytes(size.SeqLen, size.Batch)
+		return f.group.Card > 0 && amount > f.group.Card && !f.answers.Models.IsFarTooHigh(size, amount)
 	}
 	return len(formulas) > 0 && !slices.ContainsFunc(formulas, exceeds)
 }

@@ -31,6 +31,13 @@ type Model struct {
 	Shape Shape
 	// Convolutions, if they have a network, take the place of the layers.
 	Convolutions Convolutions
+	// loop, if set, does so too.
+	loop tokenLoop
+}
+
+// tokenLoop is a job whose number of steps follows its length.
+type tokenLoop interface {
+	run(t *tape, cell proto.Cell)
 }
 
 // Shape is what a job does with its input besides running the layers on it.
@@ -92,6 +99,10 @@ func (m Model) Allocations(cell proto.Cell, noise proto.Bytes) []allocator.Event
 	}
 	if m.Convolutions.Network != 0 {
 		m.Convolutions.run(t, cell)
+		return t.events
+	}
+	if m.loop != nil {
+		m.loop.run(t, cell)
 		return t.events
 	}
 	for range 2 {

@@ -1,0 +1,90 @@
+//go:build long
+
+package toyfleet
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/answers/answer"
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// decoder reads all of its text again for each new token. A shorter run is the start of a longer one, so the tensors
+// of the shortest recording seem not to depend on the length, and the memory model scales the others far too much.
+type decoder struct {
+	// textBytes and scoreBytes are held for each token. The fewer textBytes, the more the model scales.
+	textBytes, scoreBytes int
+}
+
+func (d decoder) run(t *tape, cell proto.Cell) {
+	t.allocate(cell.Batch * cell.SeqLen * d.textBytes)
+	var scores []allocator.Event
+	for end := 1; end <= cell.SeqLen; end++ {
+		next := t.allocate(cell.Batch * end * d.scoreBytes)
+		t.free(t.allocate(int(32 * proto.MiB)))
+		t.free(scores...)
+		scores = []allocator.Event{next}
+	}
+}
+
+// spikeBetween is a job that takes far more memory at some lengths.
+type spikeBetween proto.Range
+
+func (lengths spikeBetween) Reshape(size facts.Size) (facts.Size, proto.Bytes) {
+	if lengths[0] <= size.SeqLen && size.SeqLen <= lengths[1] {
+		return size, 600 * proto.MiB
+	}
+	return size, 0
+}
+
+func TestAPredictionFarAboveTheRunsIsTestedAndGivesWayToThem(t *testing.T) {
+	t.Parallel()
+	for name, loop := range map[string]decoder{
+		"too large for the card": {textBytes: 8, scoreBytes: 400_000},
+		"within the card":        {textBytes: 100_000, scoreBytes: 400_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := NewToyRig(t, sim.Driver)
+			r.Toy.Model = Model{Weights: 100 * proto.MiB, loop: loop}
+			r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [20, 50, 80]"})
+			r.WantTrusted("after the sweep", LengthsBetween(20, 80, 1))
+
+			most := r.askToy(sim.Driver, 80).AllocatorCap * 3 / 2
+			caps := r.ToyAnswers().Caps(answer.AllDrivers)
+			for length := 20; length <= 80; length++ {
+				quota := r.askToy(sim.Driver, length).AllocatorCap
+				piece, _ := PieceAt(caps, facts.Size{SeqLen: length, Batch: 1})
+				if formula := piece.Bytes(length, 1); max(quota, formula) > most {
+					t.Fatalf("length %d gets %s, and %s from the formula", length, quota.InMiB(), formula.InMiB())
+				}
+			}
+		})
+	}
+}
+
+func TestALoopKeepsItsHighAnswersAtASpike(t *testing.T) {
+	t.Parallel()
+	for name, spike := range map[string]spikeBetween{
+		"that was swept":        {45, 55},
+		"that a test run finds": {28, 40},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := NewToyRig(t, sim.Driver)
+			r.Toy.Model = Model{Weights: 100 * proto.MiB, Shape: spike, loop: decoder{100_000, 400_000}}
+			r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [20, 50, 80]"})
+			r.Survey("after the sweep", LengthsBetween(20, 80, 1))
+
+			for length := spike[0]; length <= spike[1]; length++ {
+				tensors := r.Toy.TensorsIn(proto.Cell{SeqLen: length, Batch: 1})
+				if quota := r.askToy(sim.Driver, length).AllocatorCap; quota < tensors {
+					t.Errorf("length %d gets %s, for tensors of %s", length, quota.InMiB(), tensors.InMiB())
+				}
+			}
+		})
+	}
+}
