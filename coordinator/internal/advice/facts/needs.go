@@ -82,13 +82,15 @@ func (k *Knowledge) NeedAt(size Size) Need {
 		isOwnMatch := slices.ContainsFunc(own, func(f *Fact) bool { return test(f.Traits) })
 		return isOwnMatch || k.Cells.Find(Filter{Domain: size.Domain(), Test: both(test, k.MatchesTorch)}) != nil
 	}
-	results := slices.DeleteFunc(k.listResults(inForce), k.IsOfReplacedModel)
+	results := slices.DeleteFunc(k.listResults(inForce), k.expectsNothing)
+	compared := lists.Keep(k.listCompared(size, own, others), func(f *Fact) bool { return !k.expectsNothing(f) })
+	hasOnlyEmptyResults := len(own) > 0 && len(lists.Keep(own, k.expectsNothing)) == len(own)
 	need := Need{
 		Size:      size,
 		Result:    k.findResult(results),
 		isCoarse:  !slices.ContainsFunc(results, func(f *Fact) bool { return !f.IsCoarse() }),
-		HasResult: anyHere(func(t *Traits) bool { return t.HasResult }),
-		Excess:    findExcess(k.listCompared(size, own, others), others),
+		HasResult: !hasOnlyEmptyResults && anyHere(func(t *Traits) bool { return t.HasResult }),
+		Excess:    findExcess(compared, others),
 	}
 	hasCell := anyHere(func(t *Traits) bool { return t.IsRecorded || (t.HasResult && t.IsSwept) })
 	adapts := slices.ContainsFunc(own, (*Fact).adapts)
@@ -108,6 +110,13 @@ func (k *Knowledge) NeedAt(size Size) Need {
 		}
 	}
 	return need
+}
+
+// expectsNothing reports whether a cell's result is only a guess that the fleet has since given up, such as one from
+// before it found a jump. A new run of its size is then held against today's answer, as if the size had no result.
+func (k *Knowledge) expectsNothing(f *Fact) bool {
+	isGuess := f.Recording == nil && f.isOnlyModelled()
+	return isGuess && k.HasTorch(f) && k.HasReplacedModel(f.Prediction.Program)
 }
 
 // putListedFirst returns those of some cells that count for the job's torch: first the ones among Cells, and then the

@@ -32,3 +32,17 @@ func TestAFewNewCellsTakeNoTrustWhileCheckRunsAreRepeated(t *testing.T) {
 	r.SweepToy(Matrix{Name: "green", Axes: "seq_len: [37, 46], batch: [1, 2]", Search: Uncertified, Remeasure: true})
 	r.WantTrusted("at rest", sizes)
 }
+
+// The first memory model knew nothing of the jump after length 32, and predicted far too little for 34.
+func TestMeasuringWhatAReplacedModelPredictedTakesNoTrust(t *testing.T) {
+	t.Parallel()
+	r, _ := sweepBuckets(t)
+	sizes := Sizes{From: 32, To: 40, Step: 4, Batches: []int{1}}
+
+	r.AfterCommand = func(command registry.Command, _ registry.View) {
+		if command.TakeResult != nil {
+			r.WantTrusted(fmt.Sprint("with the result at raft index ", r.Replica.Index), sizes)
+		}
+	}
+	r.SweepToy(Matrix{Name: "green", Axes: "seq_len: [34, 36], batch: [1, 2]", Search: Uncertified, Remeasure: true})
+}
