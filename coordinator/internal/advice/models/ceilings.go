@@ -16,7 +16,7 @@ import (
 //
 //   - If the run needs far more than a larger one, the job's need does not rise steadily. It then has no ceilings.
 //   - Otherwise the run has refuted the model. One with formulas learns from the recording. One that only scales
-//     recordings does not, so from then on no size gets more from it than from its ceiling.
+//     recordings does not, so it then counts as an estimate, and no size gets more from it than from its ceiling.
 //
 // For example, lengths 64 and 160 have needed 90 and 122 MiB, and the model gives length 112 several GiB. That length
 // runs, and needs 100 MiB. Lengths up to 112 now get at most 100 MiB, those up to 160 at most 122, and each the margins
@@ -119,16 +119,22 @@ func (s *Set) findIfRefuted() bool {
 // FindCeiling returns the boundary that limits a size's prediction, and the larger run that it rests on. That is nil if
 // nothing limits the prediction.
 func (s *Set) FindCeiling(size facts.Size) (boundary proto.Bytes, run *facts.Fact) {
-	if !s.isRefuted() {
-		return 0, nil
-	}
-	family := s.FindFamily(size)
-	if family == nil || !family.OnlyScales(size.SeqLen, size.Batch) {
+	if !s.isGivenUp(size) {
 		return 0, nil
 	}
 
 	ceiling, _ := s.findCeiling(size, s.ceilings())
 	return s.withOutside(ceiling.need), ceiling.Run
+}
+
+// isGivenUp reports whether a size's model has been refuted, and only scales recordings there. Its prediction may then
+// as well be too low, and counts only as an estimate.
+func (s *Set) isGivenUp(size facts.Size) bool {
+	if !s.isRefuted() {
+		return false
+	}
+	family := s.FindFamily(size)
+	return family != nil && family.OnlyScales(size.SeqLen, size.Batch)
 }
 
 // stretch is the sizes between a run and the next smaller one.

@@ -139,6 +139,8 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 	// The tally expects its own margins in the caps of check runs.
 	isInexact := v.isInexact && (r.ForCheck || !s.hasProvedExact())
 	switch {
+	case !r.ForCheck && s.isGivenUp(r.Size):
+		kind = sizing.Estimated
 	case guessed > sizing.Measured && !r.ForCheck:
 		kind = max(kind, guessed)
 	case isInexact || isBeyondChecks || s.IsInGap(r.Size):

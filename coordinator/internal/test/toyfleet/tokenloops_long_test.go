@@ -88,3 +88,39 @@ func TestALoopKeepsItsHighAnswersAtASpike(t *testing.T) {
 		})
 	}
 }
+
+// chunkedReader attends to a growing prefix of its text, a few tokens at a time. Its fragmentation swings by a third
+// between nearby sizes.
+type chunkedReader struct{}
+
+func (chunkedReader) run(t *tape, cell proto.Cell) {
+	const chunk, tokenBytes = 4, 766_963
+	t.allocate(cell.Batch * cell.SeqLen * 8)
+	for start := 0; start < cell.SeqLen; start += chunk {
+		end := min(cell.SeqLen, start+chunk)
+		scores := t.allocate(cell.Batch * (end - start) * end * tokenBytes / 4)
+		t.free(t.allocate(int(32 * proto.MiB)))
+		t.allocate(cell.Batch * (end - start) * tokenBytes)
+		t.free(scores)
+	}
+	t.allocate(cell.Batch * cell.SeqLen * tokenBytes)
+}
+
+func TestARefutedModelIsNotBelievedWhereItIsLowEither(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Model = Model{Weights: 44 * proto.MiB, loop: chunkedReader{}}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [36, 75, 115], batch: [1, 4]"})
+
+	answers := r.ToyAnswers()
+	for batch := 2; batch <= 4; batch++ {
+		for length := 39; length <= 115; length += 4 {
+			a, err := answers.Quota(answer.AllDrivers, facts.Size{SeqLen: length, Batch: batch})
+			r.Must(err)
+			limit := allocator.Limit{Cap: int64(a.AllocatorCap)}
+			if passes, _ := r.Toy.Passes(proto.Cell{SeqLen: length, Batch: batch}, 0, limit); !passes || !a.Trusted {
+				t.Errorf("length %d at batch %d gets %s, with the warnings %q", length, batch, a.Quota, a.Warnings())
+			}
+		}
+	}
+}
