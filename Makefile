@@ -98,7 +98,7 @@ bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=c
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
 bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program
 bench-reports: build ## reports a second beside quotas a second, and what the cap's hook costs a job
-bench-formulas: build ## waste and cost of formulas on a virtual GPU; PYTHON needs CUDA torch; also JOBS=names MODELS=names FOLDER=jobs SIZES=20 AGENTS=2 CLONES=folder BESIDE=commit or program
+bench-formulas: build ## waste and cost of formulas on a virtual GPU; PYTHON needs CUDA torch; also JOBS=names MODELS=names EVERYDAY=names ANEW=1 KEEP=folder FOLDER=jobs SIZES=20 AGENTS=2 CLONES=folder BESIDE=commit or program
 bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas:
 	@other='$(abspath $(BESIDE))'; \
 	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
@@ -108,16 +108,24 @@ bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas:
 	fi; \
 	if [ $@ = bench-formulas ]; then \
 		status=0; \
-		if [ -z '$(MODELS)' ] || [ -n '$(JOBS)$(FOLDER)' ]; then \
+		if [ -z '$(MODELS)$(EVERYDAY)' ] || [ -n '$(JOBS)$(FOLDER)' ]; then \
 			python3 -B cmd/internal/check/formulabench/bench.py --fleetctl bin/fleetctl --beside "$$other" --python '$(PYTHON)' \
 				$(if $(FOLDER),--folder '$(FOLDER)') $(if $(SIZES),--sizes $(SIZES)) $(if $(AGENTS),--agents $(AGENTS)) \
 				$(if $(CLONES),--clones '$(CLONES)') $(JOBS) || status=$$?; \
 		fi; \
-		if [ -n '$(MODELS)' ] || [ -z '$(JOBS)$(FOLDER)' ]; then \
+		if [ -n '$(MODELS)' ] || [ -z '$(JOBS)$(FOLDER)$(EVERYDAY)' ]; then \
 			for program in $$other bin/fleetctl; do \
 				echo; echo "$$program:"; \
 				python3 -B cmd/internal/check/formulabench/real_models.py --fleetctl "$$program" --python '$(PYTHON)' \
 					$(if $(SIZES),--sizes $(SIZES)) $(filter-out all,$(MODELS)) || [ "$$program" = "$$other" ] || status=1; \
+			done; \
+		fi; \
+		if [ -n '$(EVERYDAY)' ] || [ -z '$(JOBS)$(FOLDER)$(MODELS)' ]; then \
+			for program in $$other bin/fleetctl; do \
+				echo; echo "$$program:"; \
+				python3 -B cmd/internal/check/formulabench/everyday.py --fleetctl "$$program" --python '$(PYTHON)' \
+					$(if $(AGENTS),--agents $(AGENTS)) $(if $(ANEW),--anew) $(if $(KEEP),--keep '$(KEEP)') \
+					$(filter-out all,$(EVERYDAY)) || [ "$$program" = "$$other" ] || status=1; \
 			done; \
 		fi; \
 		exit $$status; \

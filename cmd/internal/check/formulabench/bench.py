@@ -88,11 +88,14 @@ class Fleet(NamedTuple):
 
 
 @contextlib.contextmanager
-def start_fleet(args: argparse.Namespace, program: str, job: str, script: Command) -> Iterator[Fleet]:
-    """Yields a fleet that can run the job, once all its agents are online."""
+def start_fleet(
+    args: argparse.Namespace, program: str, job: str, script: Command, keep: Path | None = None
+) -> Iterator[Fleet]:
+    """Yields a fleet that can run the job, once all its agents are online. Its data and log stay in the folder keep."""
     command = [program, "dev", "--agent", "virtual", "--gpu", args.gpu, "--agents", str(args.agents),
                "--python", args.python, f"--command={job}=python " + " ".join(script.arguments)]
-    with tempfile.TemporaryDirectory() as work, open(f"{work}/log", "w") as log:
+    folder = contextlib.nullcontext(str(keep)) if keep else tempfile.TemporaryDirectory()
+    with folder as work, open(f"{work}/log", "w") as log:
         command += ["--data-dir", f"{work}/data"]
         fleet = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=script.folder)
         try:
