@@ -85,7 +85,9 @@ def main() -> None:
         run["need"] = json.loads(found.stdout)["boundary_bytes"] // MIB
         run["peak"] = int(PEAK.read_text())
 
-    json.dump(runs, sys.stdout)
+    # An ordinary exit would have triton list the frozen objects as leaks.
+    print(json.dumps(runs), flush=True)
+    os._exit(0)
 
 
 if __name__ == "__main__":
