@@ -145,7 +145,8 @@ func drawScales(random *rand.Rand, count int) []float64 {
 
 	scales := make([]float64, count)
 	for i := range scales {
-		scales[i] = within[0] + (within[1]-within[0])*random.Float64()
+		// The conversion forbids a fused multiply-add, so all machines agree.
+		scales[i] = within[0] + float64((within[1]-within[0])*random.Float64())
 	}
 
 	switch random.IntN(4) {

@@ -93,13 +93,22 @@ func (s Search) findExtra(sofar Found) proto.Bytes {
 func (l Loop) fits(order []Turn, settings allocator.Settings, limit int64, work *int) bool {
 	a := allocator.New(settings, allocator.Limit{Cap: max(1, limit-l.Small)}, 0)
 	open := []*cursor{Turn{Step: l.Fixed, Scale: 1}.open(0)}
+	var due []*cursor
 
 	for position, turn := range order {
 		open = slices.DeleteFunc(open, func(c *cursor) bool { return len(c.left) == 0 })
 		open = append(open, turn.open(position))
 
+		// A job that keeps something of each step has many open cursors, of which few act during this one.
 		end := float64(position + 1)
-		for next := findNext(open, end); next != nil; next = findNext(open, end) {
+		due = due[:0]
+		for _, c := range open {
+			if c.actsBefore(end) {
+				due = append(due, c)
+			}
+		}
+
+		for next := findNext(due, end); next != nil; next = findNext(due, end) {
 			*work++
 			if !next.advance(a) {
 				return false

@@ -100,10 +100,12 @@ func (c *cursor) advance(a *allocator.Allocator) bool {
 	return fits
 }
 
+func (c *cursor) actsBefore(time float64) bool { return len(c.left) > 0 && c.start+c.left[0].at < time }
+
 // findNext returns the cursor whose next action comes first, if that is before a time.
 func findNext(open []*cursor, before float64) (next *cursor) {
 	for _, c := range open {
-		if len(c.left) > 0 && c.start+c.left[0].at < before {
+		if c.actsBefore(before) {
 			next = c
 			before = c.start + c.left[0].at
 		}
