@@ -18,6 +18,9 @@ type HiddenGrowth struct {
 	IsOfTokens bool
 	// IsCertain says that the loop had just as many steps as the argument says.
 	IsCertain bool
+	// MayBeChance says that the argument's number is also the length of a loop that does not rise. Another size may
+	// then clear it; see OutrunsArguments.
+	MayBeChance bool
 }
 
 // FindHiddenGrowth judges one recording of a command in two parts.
@@ -50,6 +53,28 @@ func FindHiddenGrowth(cell proto.Cell, steps *proto.Steps) HiddenGrowth {
 		}
 	}
 	return found
+}
+
+// OutrunsArguments reports whether a recording's rising loops have all taken more steps than any argument for the sweep
+// would allow them. If such a loop has an argument's number of steps at another size, that is then by chance.
+//
+// An evaluation of 101 samples takes 4 steps at batch 32, which --max-steps 3 might have given it. But it takes 13 at
+// batch 8. A shorter loop would show nothing, since it may have run out of data before it reached the limit.
+func OutrunsArguments(cell proto.Cell, steps *proto.Steps) bool {
+	rising := lists.Keep(steps.Loops, func(l proto.Loop) bool { return l.Rises && !l.WritesTokens })
+	if len(rising) == 0 || !cell.Workload.HasSweepArguments() || FindHiddenGrowth(cell, steps).Argument != "" {
+		return false
+	}
+
+	for _, argument := range newShortening(cell, steps.Loops).arguments {
+		for _, number := range argument.numbers {
+			mayLimit := func(l proto.Loop) bool { return number > 0 && (l.Steps <= number+1 || l.Steps%number == 0) }
+			if slices.ContainsFunc(rising, mayLimit) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // shortening is what a sweep's arguments may have done to a job in one cell.
@@ -146,7 +171,9 @@ func (s shortening) findSuspect(rising proto.Loop) (suspect HiddenGrowth) {
 		})
 		hasOtherUse := argument.isOfSteadyLoop || argument.mayBeMinimum
 		if hasLength && !(isNamedByJob && hasOtherUse) {
-			return HiddenGrowth{Argument: argument.text, IsOfTokens: rising.WritesTokens, IsCertain: true}
+			suspect = HiddenGrowth{Argument: argument.text, IsOfTokens: rising.WritesTokens, IsCertain: true}
+			suspect.MayBeChance = argument.isOfSteadyLoop && !rising.WritesTokens
+			return suspect
 		}
 
 		// The steps of other loops follow from a number in many ways, so the job may have theirs by chance.

@@ -75,3 +75,15 @@ func TestARisingJobWhoseLoopsAreNotKnownMayHideGrowth(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestOnlyALongerLoopOutrunsTheArguments(t *testing.T) {
+	params := map[string]string{proto.ParamCommand: "python job.py sweep: --max-steps 3 --pad"}
+	cell := proto.Cell{Workload: proto.Workload{Name: "job", Params: params}, SeqLen: 256, Batch: 8}
+
+	for risingSteps, want := range map[int]bool{2: false, 3: false, 4: false, 12: false, 13: true} {
+		steps := &proto.Steps{Loops: []proto.Loop{{Steps: risingSteps, Rises: true}, {Steps: 9}}}
+		if got := OutrunsArguments(cell, steps); got != want {
+			t.Errorf("with %d rising steps: got %t, want %t", risingSteps, got, want)
+		}
+	}
+}

@@ -18,6 +18,8 @@ type stepTraits struct {
 	// isUnsettled says that one of them ends before the job's training has settled.
 	isUnsettled  bool
 	hiddenGrowth reach.HiddenGrowth
+	// outrunsArguments says that one of them does; see reach.OutrunsArguments.
+	outrunsArguments bool
 }
 
 func (f *Fact) readStepTraits() (t stepTraits) {
@@ -28,6 +30,7 @@ func (f *Fact) readStepTraits() (t stepTraits) {
 		t.writesSamples = t.writesSamples || reach.WritesSamples(steps)
 		t.isUneven = t.isUneven || steps.AreUneven()
 		t.hiddenGrowth = cmp.Or(t.hiddenGrowth, reach.FindHiddenGrowth(*f.Cell, steps))
+		t.outrunsArguments = t.outrunsArguments || reach.OutrunsArguments(*f.Cell, steps)
 	}
 	t.lacksSteps = f.record.FindRecordingWithoutSteps() != nil
 	return t
@@ -59,7 +62,11 @@ func (t *Table) WritesSamples() bool {
 
 // HiddenGrowth returns an argument for the job's sweep that may have shortened a loop whose memory rises, if any has.
 func (t *Table) HiddenGrowth() (_ reach.HiddenGrowth, isFound bool) {
-	hasHiddenGrowth := func(t *Traits) bool { return t.hiddenGrowth.Argument != "" }
+	isOutrun := t.Cells.Overview().Any(func(t *Traits) bool { return t.outrunsArguments })
+	hasHiddenGrowth := func(t *Traits) bool {
+		isCleared := isOutrun && t.hiddenGrowth.MayBeChance
+		return t.hiddenGrowth.Argument != "" && !isCleared
+	}
 	if f := t.Cells.Find(Filter{Domain: Everywhere(), Test: hasHiddenGrowth}); f != nil {
 		return f.Traits.hiddenGrowth, true
 	}

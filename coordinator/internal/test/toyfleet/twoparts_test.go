@@ -1,6 +1,7 @@
 package toyfleet
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -61,4 +62,26 @@ func TestASweepMayHaveFewerPromptsButNotFewerTokens(t *testing.T) {
 		t.Errorf("with fewer prompts: %q", got.Messages())
 	}
 	wantStanding(r, id, "are trusted")
+}
+
+func TestAnEvaluationThatHasTheSweepsNumberOfStepsByChanceIsTrusted(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		evaluated map[int]int // steps, by length
+		isTrusted bool
+	}{
+		"it takes more at another size":  {map[int]int{32: 13, 48: 4}, true},
+		"it takes fewer at another size": {map[int]int{32: 4, 48: 2}, false},
+	} {
+		r := NewToyRig(t, sim.Driver)
+		r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+			evaluation := proto.Loop{Steps: cmp.Or(c.evaluated[task.Cell.SeqLen], 4), Rises: true}
+			result.Evidence.Steps = &proto.Steps{Rises: true, Loops: []proto.Loop{evaluation, {Steps: 9}}}
+		}
+		r.SweepCommand("python job.py {seq_len} sweep: --max-steps 3", "seq_len: [32, 48]")
+
+		if got := r.askCommand(40); got.WarningList().Has(warning.HidesGrowth) == c.isTrusted {
+			t.Errorf("%s: the warnings are %q", name, got.Warnings())
+		}
+	}
 }
