@@ -71,9 +71,16 @@ func (l Loop) FindCap(s Search) Found {
 
 		limit := found.Cap + s.findExtra(found)
 		for raise := limit / 200; limit < highest && goesOn(); raise += raise / 2 {
-			if l.fits(order, s.Settings, int64(limit), &found.Work) {
+			result := l.replay(order, s.Settings, limit, found.Cap)
+			found.Work += result.work
+			if result.needed > found.Cap {
+				found.Cap = result.needed
+				passes = 0
+			}
+			if result.fits {
 				break
 			}
+
 			limit = (limit + raise + 1).RoundUp(proto.DefaultStep)
 			found.Cap = limit
 			passes = 0
@@ -82,18 +89,38 @@ func (l Loop) FindCap(s Search) Found {
 	return found
 }
 
-// findExtra returns how far above the cap so far the next order is tried. The amounts are spread over the headroom,
-// most densely at its lower end.
+// findExtra returns how far above the cap so far the next order is tried. Every third one gets twice the cap,
+// which shows the narrow fail bands of all caps up to there. The others are spread over the headroom.
 func (s Search) findExtra(sofar Found) proto.Bytes {
-	_, x := math.Modf(float64(sofar.Orders) * math.Phi)
-	return proto.Bytes(x * x * s.Headroom * float64(sofar.Cap)).RoundDown(proto.DefaultStep)
+	if s.Headroom > 0 && sofar.Orders%3 == 2 && showsBands(s.Settings) {
+		return sofar.Cap
+	}
+	_, share := math.Modf(float64(sofar.Orders) * math.Phi)
+	return proto.Bytes(share * s.Headroom * float64(sofar.Cap)).RoundDown(proto.DefaultStep)
 }
 
-// fits reports whether the steps, in this order, fit in a cap. It adds the number of its actions to work.
-func (l Loop) fits(order []Turn, settings allocator.Settings, limit int64, work *int) bool {
-	a := allocator.New(settings, allocator.Limit{Cap: max(1, limit-l.Small)}, 0)
+// showsBands reports whether a replay shows the fail bands below its cap. It does not if the allocator gives back more
+// than whole segments, or acts on its cap before it gets there.
+func showsBands(s allocator.Settings) bool { return !s.Expandable && s.GCThreshold == 0 && !s.NoRetry }
+
+// outcome is what the replay of one order shows.
+type outcome struct {
+	fits bool
+	// needed is the end of the highest range of lower caps under which the order is sure to fail, or 0.
+	needed proto.Bytes
+	// work counts the actions.
+	work int
+}
+
+// replay takes the steps in one order under a cap. It also looks for the caps between floor and that one which fail.
+//
+// Say that the allocator has held at most 484 MiB, and now takes 2 MiB more with no unused segment to give back. Under a
+// cap of 484 it would have done all the same so far, and would fail here. So one replay finds such narrow fail bands.
+func (l Loop) replay(order []Turn, settings allocator.Settings, limit, floor proto.Bytes) (result outcome) {
+	a := allocator.New(settings, allocator.Limit{Cap: max(1, int64(limit)-l.Small)}, 0)
 	open := []*cursor{Turn{Step: l.Fixed, Scale: 1}.open(0)}
 	var due []*cursor
+	findsBands := limit > floor && showsBands(settings)
 
 	for position, turn := range order {
 		open = slices.DeleteFunc(open, func(c *cursor) bool { return len(c.left) == 0 })
@@ -101,19 +128,22 @@ func (l Loop) fits(order []Turn, settings allocator.Settings, limit int64, work 
 
 		// A job that keeps something of each step has many open cursors, of which few act during this one.
 		end := float64(position + 1)
-		due = due[:0]
-		for _, c := range open {
-			if c.actsBefore(end) {
-				due = append(due, c)
-			}
-		}
+		due = appendDue(due[:0], open, end)
 
 		for next := findNext(due, end); next != nil; next = findNext(due, end) {
-			*work++
+			result.work++
+			before := a.PeakReserved()
 			if !next.advance(a) {
-				return false
+				return result
+			}
+
+			isHigher := a.PeakReserved() > max(before, int64(floor)-l.Small)
+			if findsBands && isHigher && a.Pinned() > before {
+				result.needed = proto.Bytes(a.Pinned() + l.Small).RoundUp(proto.DefaultStep)
 			}
 		}
 	}
-	return true
+
+	result.fits = true
+	return result
 }

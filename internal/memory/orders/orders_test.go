@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,5 +28,27 @@ func TestHeadroomFindsAFailBandAboveACapThatFits(t *testing.T) {
 	search.Headroom = 0.08
 	if found := loop.FindCap(search); found.Cap < 1100*proto.MiB || found.Cap > 1130*proto.MiB {
 		t.Errorf("the cap is %s, want one just above the band from 1050 to 1100 MiB", found.Cap)
+	}
+}
+
+func TestOneReplayFindsANarrowFailBandBelowItsCap(t *testing.T) {
+	const mib = 1 << 20
+	// From 1050 MiB on, the third block keeps the first one's segment alive. The last one then needs 2 MiB more.
+	step := NewStep([]Block{
+		{Size: 500 * mib, Born: 0, Freed: 0.1},
+		{Size: 550 * mib, Born: 0.2, Freed: 0.9},
+		{Size: 20 * mib, Born: 0.3, Freed: 0.9},
+		{Size: 512, Born: 0.4, Freed: 0.9},
+	}, nil)
+	loop := Loop{Fixed: NewStep(nil, nil)}
+	replayUnder := func(limit proto.Bytes) outcome {
+		return loop.replay([]Turn{{Step: step, Scale: 1}}, allocator.Settings{}, limit*proto.MiB, 1000*proto.MiB)
+	}
+
+	if !replayUnder(1048).fits || replayUnder(1050).fits || !replayUnder(1052).fits {
+		t.Fatal("the step does not fail at 1050 MiB alone")
+	}
+	if got := replayUnder(1080); !got.fits || got.needed != 1052*proto.MiB {
+		t.Errorf("got %+v, want it to need 1052 MiB", got)
 	}
 }

@@ -102,6 +102,16 @@ func (c *cursor) advance(a *allocator.Allocator) bool {
 
 func (c *cursor) actsBefore(time float64) bool { return len(c.left) > 0 && c.start+c.left[0].at < time }
 
+// appendDue appends the cursors that act before a time.
+func appendDue(due, open []*cursor, before float64) []*cursor {
+	for _, c := range open {
+		if c.actsBefore(before) {
+			due = append(due, c)
+		}
+	}
+	return due
+}
+
 // findNext returns the cursor whose next action comes first, if that is before a time.
 func findNext(open []*cursor, before float64) (next *cursor) {
 	for _, c := range open {
