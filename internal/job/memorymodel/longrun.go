@@ -32,10 +32,33 @@ type LongRun struct {
 
 // ReplayLongRun replays the steps of a size at random smaller sizes. Only the Settings, From and Work of the search
 // are used. The error is allocator.ErrStopped, or says why the model cannot give the steps.
-func (r Replayer) ReplayLongRun(m Model, s Size, search orders.Search) (_ LongRun, err error) {
+func (r Replayer) ReplayLongRun(m Model, s Size, search orders.Search) (LongRun, error) {
+	search.Passes = longRunPasses
+	search.Headroom = longRunHeadroom
+
+	var peak proto.Bytes
+	found, err := r.searchLongRun(m, s, search, func(loop orders.Loop, search orders.Search) orders.Found {
+		peak = loop.Peak
+		return loop.FindCap(search)
+	})
+
+	lost := max(0, found.Cap-peak)
+	allowance := lost / 4 * fewOrders / proto.Bytes(min(max(found.Orders, fewOrders), manyOrders))
+	return LongRun{Cap: found.Cap, Allowance: allowance, Work: found.Work}, err
+}
+
+// ConfirmLongRun is ReplayLongRun for orders.Loop.Confirm. Its cap needs no allowance.
+func (r Replayer) ConfirmLongRun(m Model, s Size, search orders.Search) (LongRun, error) {
+	found, err := r.searchLongRun(m, s, search, orders.Loop.Confirm)
+	return LongRun{Cap: found.Cap, Work: found.Work}, err
+}
+
+func (r Replayer) searchLongRun(
+	m Model, s Size, search orders.Search, find func(orders.Loop, orders.Search) orders.Found,
+) (_ orders.Found, err error) {
 	if m.Load != nil {
 		if m.Family, err = m.Load(); err != nil {
-			return LongRun{}, err
+			return orders.Found{}, err
 		}
 	}
 	if r.WaitTurn != nil {
@@ -45,25 +68,20 @@ func (r Replayer) ReplayLongRun(m Model, s Size, search orders.Search) (_ LongRu
 
 	run, err := m.Family.ScalableAt(s.SeqLen, s.Batch, s.Chunk)
 	if err != nil {
-		return LongRun{}, err
+		return orders.Found{}, err
 	}
 	loop, hasSteps := orders.LongRun(run)
 	if !hasSteps {
-		return LongRun{}, allocator.ErrNoScaling
+		return orders.Found{}, allocator.ErrNoScaling
 	}
 
-	search.Passes = longRunPasses
-	search.Headroom = longRunHeadroom
 	search.Stop = r.Stop
 	if search.Settings.Expandable {
 		search.Work /= expandableSlowdown
 	}
-	found := loop.FindCap(search)
+	found := find(loop, search)
 	if r.stopped() {
-		return LongRun{}, allocator.ErrStopped
+		return orders.Found{}, allocator.ErrStopped
 	}
-
-	lost := max(0, found.Cap-loop.Peak)
-	allowance := lost / 4 * fewOrders / proto.Bytes(min(max(found.Orders, fewOrders), manyOrders))
-	return LongRun{Cap: found.Cap, Allowance: allowance, Work: found.Work}, nil
+	return found, nil
 }

@@ -10,8 +10,12 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// mostRungs is the most sizes before the full one in an order, unless the job has more steps.
-const mostRungs = 6
+const (
+	// mostRungs is the most sizes before the full one in an order, unless the job has more steps.
+	mostRungs = 6
+	// Confirm replays up to confirmingEpochs orders of epochSteps steps.
+	confirmingEpochs, epochSteps = 150, 50
+)
 
 // LongRun returns the loop of a job whose inputs have any size up to that of a predicted run. It is false if no block
 // of the run grows with the input.
@@ -27,8 +31,33 @@ func LongRun(run allocator.Scalable) (_ Loop, hasSteps bool) {
 	line := timeline{cuts: append(starts, run.Blocks[len(run.Blocks)-1].From+1)}
 	loop, steps := line.cut(run)
 	loop.Peak = proto.Bytes(findPeak(run.Blocks))
+	loop.steps = steps
 	loop.Draw = func(random *rand.Rand) []Turn { return drawTurns(random, steps) }
 	return loop, true
+}
+
+// Confirm returns the lowest cap from a given one on under which some whole epochs of a LongRun fit. Only the Settings,
+// From, Work and Stop of the search are used.
+//
+// Short orders do not show all that can go wrong. A long one comes to many states of the cache, and in one of them the
+// segments in use may just fill the cap, so that a small block finds no room. That happens under few caps, but then
+// to many data sets. So it is looked for only under the cap that a job really gets.
+func (l Loop) Confirm(s Search) Found {
+	// The room for small blocks is not exact, so the next two caps are tried too.
+	s.Headroom = float64(3*proto.DefaultStep) / float64(s.From)
+	s.Passes = confirmingEpochs
+	s.staysNear = true
+
+	l.Draw = func(random *rand.Rand) []Turn {
+		least := 0.5 * random.Float64()
+		turns := make([]Turn, max(epochSteps, len(l.steps)))
+		for i := range turns {
+			scale := least + float64(1.2*(1-least)*random.Float64()) // a sixth of the steps are cut to the full size
+			turns[i] = Turn{Step: l.steps[i%len(l.steps)], Scale: min(1, scale)}
+		}
+		return turns
+	}
+	return l.FindCap(s)
 }
 
 // timeline converts the times of a run into steps.

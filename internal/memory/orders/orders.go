@@ -33,6 +33,8 @@ type Loop struct {
 	Small int64
 	// Draw returns a random order.
 	Draw func(*rand.Rand) []Turn
+
+	steps []*Step // of a LongRun
 }
 
 // Search says how a cap is looked for.
@@ -47,6 +49,9 @@ type Search struct {
 	Passes, Work int
 	// Stop, if set, ends the search early. Its result is then of no use.
 	Stop func() bool
+
+	// staysNear tries no cap beyond the headroom.
+	staysNear bool
 }
 
 // Found is the result of a search.
@@ -92,7 +97,7 @@ func (l Loop) FindCap(s Search) Found {
 // findExtra returns how far above the cap so far the next order is tried. Every third one gets twice the cap,
 // which shows the narrow fail bands of all caps up to there. The others are spread over the headroom.
 func (s Search) findExtra(sofar Found) proto.Bytes {
-	if s.Headroom > 0 && sofar.Orders%3 == 2 && showsBands(s.Settings) {
+	if looksFar := s.Headroom > 0 && !s.staysNear && showsBands(s.Settings); looksFar && sofar.Orders%3 == 2 {
 		return sofar.Cap
 	}
 	_, share := math.Modf(float64(sofar.Orders) * math.Phi)

@@ -31,15 +31,31 @@ func TestHeadroomFindsAFailBandAboveACapThatFits(t *testing.T) {
 	}
 }
 
-func TestOneReplayFindsANarrowFailBandBelowItsCap(t *testing.T) {
+// newStepWithNarrowBand returns one that fails under exactly 1050 MiB. From there on, its third block keeps the first
+// one's segment alive, and the last one needs 2 MiB more.
+func newStepWithNarrowBand() *Step {
 	const mib = 1 << 20
-	// From 1050 MiB on, the third block keeps the first one's segment alive. The last one then needs 2 MiB more.
-	step := NewStep([]Block{
+	return NewStep([]Block{
 		{Size: 500 * mib, Born: 0, Freed: 0.1},
 		{Size: 550 * mib, Born: 0.2, Freed: 0.9},
 		{Size: 20 * mib, Born: 0.3, Freed: 0.9},
 		{Size: 512, Born: 0.4, Freed: 0.9},
 	}, nil)
+}
+
+func TestConfirmLeavesOnlyABandThatIsNear(t *testing.T) {
+	loop := Loop{Fixed: NewStep(nil, nil), steps: []*Step{newStepWithNarrowBand()}}
+
+	for from, isNear := range map[proto.Bytes]bool{1000: false, 1048: true, 1050: true, 1052: false} {
+		got := loop.Confirm(Search{From: from * proto.MiB, Work: 1 << 16}).Cap / proto.MiB
+		if (got != from) != isNear || (isNear && got <= 1050) {
+			t.Errorf("from %d MiB it confirms %d", from, got)
+		}
+	}
+}
+
+func TestOneReplayFindsANarrowFailBandBelowItsCap(t *testing.T) {
+	step := newStepWithNarrowBand()
 	loop := Loop{Fixed: NewStep(nil, nil)}
 	replayUnder := func(limit proto.Bytes) outcome {
 		return loop.replay([]Turn{{Step: step, Scale: 1}}, allocator.Settings{}, limit*proto.MiB, 1000*proto.MiB)

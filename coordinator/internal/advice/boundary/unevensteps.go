@@ -14,7 +14,11 @@ func (q *Query) AllowForUnevenSteps(f Finding) Finding {
 	}
 
 	margin := q.FindStepsMargin(f)
-	if margin.Bytes <= 0 {
+	margin.Bytes = max(0, margin.Bytes)
+	if !q.Options.VerdictOnly && f.AllocatorCap > 0 {
+		margin.Bytes += q.Models.ConfirmUnevenSteps(q.Request(), f.AllocatorCap+margin.Bytes)
+	}
+	if margin.Bytes == 0 {
 		return f
 	}
 	f = f.WithMargin(margin)

@@ -17,6 +17,8 @@ const (
 	mostLongRuns = 1 << 14
 	// screenedLongRuns is how many long runs of a formula's sample get the work of one quota.
 	screenedLongRuns = 2
+	// confirmationsPerLongRun is how many confirmations of a cap do.
+	confirmationsPerLongRun = 4
 )
 
 // longRunKey is all that the replay of a long run depends on.
@@ -26,6 +28,7 @@ type longRunKey struct {
 	settings allocator.Settings
 	from     proto.Bytes
 	work     int
+	confirms bool
 }
 
 // ReplayUnevenSteps returns how much more than its need inside the allocator a size may take in a whole run, whose
@@ -44,30 +47,49 @@ func (s *Set) ReplayUnevenSteps(r Request, need proto.Bytes) (loss proto.Bytes, 
 		return 0, false
 	}
 
-	key := longRunKey{
-		model:    c.Digest,
-		size:     memorymodel.SizeOf(question.Cell),
-		settings: s.Settings.Settings,
-		from:     min(need, predicted.Boundary.Boundary),
-		work:     memorymodel.LongRunWork,
-	}
+	key := longRunKey{from: min(need, predicted.Boundary.Boundary), work: memorymodel.LongRunWork}
 	if r.Screen {
 		key.work /= screenedLongRuns
 	}
+	run := s.replayLongRun(c, r, key)
+	return run.Cap - key.from + run.Allowance, run.Cap > 0
+}
+
+// ConfirmUnevenSteps returns by how much a size's cap must rise to leave a narrow fail band that whole epochs meet.
+func (s *Set) ConfirmUnevenSteps(r Request, limit proto.Bytes) proto.Bytes {
+	c := s.findModel(r.Size)
+	if c == nil || s.isOutdone() {
+		return 0
+	}
+	key := longRunKey{from: limit, work: memorymodel.LongRunWork / confirmationsPerLongRun, confirms: true}
+	return max(0, s.replayLongRun(c, r, key).Cap-limit)
+}
+
+// replayLongRun completes a key, and returns its long run. That is empty if the model cannot give one.
+func (s *Set) replayLongRun(c *candidate, r Request, key longRunKey) memorymodel.LongRun {
+	key.model = c.Digest
+	key.size = memorymodel.SizeOf(s.Cell(r.Size))
+	key.settings = s.Settings.Settings
+
+	replay := s.replayer().ReplayLongRun
+	if key.confirms {
+		replay = s.replayer().ConfirmLongRun
+	}
 	run, err := s.Cache.longRuns.Load(key, cache.Limit{Values: mostLongRuns}, func() (memorymodel.LongRun, int, error) {
-		search := orders.Search{Settings: key.settings, From: key.from, Work: key.work}
-		run, err := s.replayer().ReplayLongRun(c.Model, key.size, search)
+		run, err := replay(c.Model, key.size, orders.Search{Settings: key.settings, From: key.from, Work: key.work})
 		if errors.Is(err, allocator.ErrNoScaling) { // that will not change, so it is remembered as an empty run
 			err = nil
 		}
 		return run, 0, err
 	})
-	if err != nil || run.Cap == 0 {
-		return 0, false
+	if err != nil {
+		return memorymodel.LongRun{}
 	}
 
-	question.AddWork(int64(run.Work))
-	return run.Cap - key.from + run.Allowance, true
+	if r.Work != nil {
+		*r.Work += int64(run.Work)
+	}
+	return run
 }
 
 // FindLargestTensor returns the largest temporary tensor in the smallest recording that is at least as large as a size.
