@@ -119,8 +119,8 @@ type outcome struct {
 
 // replay takes the steps in one order under a cap. It also looks for the caps between floor and that one which fail.
 //
-// Say that the allocator has held at most 484 MiB, and now takes 2 MiB more with no unused segment to give back. Under a
-// cap of 484 it would have done all the same so far, and would fail here. So one replay finds such narrow fail bands.
+// Say that the allocator has held at most 484 MiB, and now takes 2 MiB more with no unused segment to give back. Under
+// a cap of 484 it would have done all the same so far, and would fail here. So one replay finds such narrow fail bands.
 func (l Loop) replay(order []Turn, settings allocator.Settings, limit, floor proto.Bytes) (result outcome) {
 	a := allocator.New(settings, allocator.Limit{Cap: max(1, int64(limit)-l.Small)}, 0)
 	open := []*cursor{Turn{Step: l.Fixed, Scale: 1}.open(0)}
