@@ -34,8 +34,8 @@ type longRunKey struct {
 // ReplayUnevenSteps returns how much more than its need inside the allocator a size may take in a whole run, whose
 // steps have any size up to it. It is false unless a trusted memory model gives those steps.
 func (s *Set) ReplayUnevenSteps(r Request, need proto.Bytes) (loss proto.Bytes, isReplayed bool) {
-	c := s.findModel(r.Size)
-	if c == nil || s.isOutdone() {
+	c := s.findModelOfSteps(r.Size)
+	if c == nil {
 		return 0, false
 	}
 
@@ -57,12 +57,21 @@ func (s *Set) ReplayUnevenSteps(r Request, need proto.Bytes) (loss proto.Bytes, 
 
 // ConfirmUnevenSteps returns by how much a size's cap must rise to leave a narrow fail band that whole epochs meet.
 func (s *Set) ConfirmUnevenSteps(r Request, limit proto.Bytes) proto.Bytes {
-	c := s.findModel(r.Size)
-	if c == nil || s.isOutdone() {
+	c := s.findModelOfSteps(r.Size)
+	if c == nil {
 		return 0
 	}
 	key := longRunKey{from: limit, work: memorymodel.LongRunWork / confirmationsPerLongRun, confirms: true}
 	return max(0, s.replayLongRun(c, r, key).Cap-limit)
+}
+
+// findModelOfSteps returns the memory model whose steps a long run may use, or nil. One that runs have shown to be far
+// too high would bring its error back as a margin.
+func (s *Set) findModelOfSteps(size facts.Size) *candidate {
+	if s.isOutdone() || s.isGivenUp(size) {
+		return nil
+	}
+	return s.findModel(size)
 }
 
 // replayLongRun completes a key, and returns its long run. That is empty if the model cannot give one.

@@ -124,3 +124,17 @@ func TestARefutedModelIsNotBelievedWhereItIsLowEither(t *testing.T) {
 		}
 	}
 }
+
+func TestARefutedModelDoesNotComeBackAsAMarginForUnevenSteps(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Model = Model{Weights: 100 * proto.MiB, loop: decoder{textBytes: 100_000, scoreBytes: 400_000}}
+	r.SweepCommand("python job.py {seq_len} sweep: --pad", "seq_len: [20, 50, 80]")
+
+	most := 2 * r.askCommand(80).AllocatorCap
+	for _, length := range []int{27, 42, 66} {
+		if got := r.askCommand(length); got.AllocatorCap > most {
+			t.Errorf("length %d gets %s with the margins %v, want at most %s", length, got.AllocatorCap, got.Margins, most)
+		}
+	}
+}
