@@ -424,3 +424,19 @@ func TestASizeThatAMatrixSharesDoesNotMarkItsJobAsChanged(t *testing.T) {
 	r.wantTested(toyQuestion(70, 1))
 	r.wantTested(toyQuestion(80, 1))
 }
+
+// The job pads to 32, 48, 80 or 128, so it jumps just after the matrix's last length.
+func TestAMeasuredSizeBeyondTheMatrixVouchesForNoOther(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ swept, measured int }{{48, 79}, {48, 60}, {80, 100}, {32, 41}} {
+		r := NewJumpRig(t, Jump{Kind: HasBuckets, At: 16})
+		axes := fmt.Sprintf("seq_len: [%d, %d], batch: [2, 4]", c.swept-14, c.swept)
+		r.SweepToy(Matrix{Name: "a", Axes: axes, Search: Uncertified})
+		r.measure(toyQuestion(c.measured, 4))
+		r.wantTested(toyQuestion(c.measured, 4))
+
+		if a, err := r.FullAdviser().Recommend(toyQuestion(c.swept+1, 2)); err == nil && a.Trusted {
+			t.Errorf("%+v: the next length is trusted with %s", c, a.Quota)
+		}
+	}
+}
