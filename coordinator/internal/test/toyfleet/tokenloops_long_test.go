@@ -134,7 +134,7 @@ func TestARefutedModelDoesNotComeBackAsAMarginForUnevenSteps(t *testing.T) {
 	most := 2 * r.askCommand(80).AllocatorCap
 	for _, length := range []int{27, 42, 66} {
 		if got := r.askCommand(length); got.AllocatorCap > most {
-			t.Errorf("length %d gets %s with the margins %v, want at most %s", length, got.AllocatorCap, got.Margins, most)
+			t.Errorf("length %d gets %s with %v, want at most %s", length, got.AllocatorCap, got.Margins, most)
 		}
 	}
 }
