@@ -45,7 +45,7 @@ func (k *Knowledge) findNoise() proto.Bytes {
 	// Those of single sizes are too few to show that there is no noise.
 	cells := k.own
 	tested := Filter{Domain: Everywhere(), Test: func(t *Traits) bool { return t.IsTested && k.MatchesTorch(t) }}
-	if isEmpty(k.reader.skipSingleSizes(cells.Select(tested))) {
+	if firstOf(k.reader.skipSingleSizes(cells.Select(tested))) == nil {
 		cells = k.Cells
 	}
 
@@ -56,7 +56,7 @@ func (k *Knowledge) findNoise() proto.Bytes {
 	}
 
 	ofMatrices := k.reader.skipSingleSizes(cells.Select(tested))
-	if isEmpty(ofMatrices) {
+	if firstOf(ofMatrices) == nil {
 		return max(noise, findNoiseOfOnlySize(cells.Select(tested)))
 	}
 	return max(noise, findNoiseOfOnlySize(ofMatrices))

@@ -71,12 +71,7 @@ func (s *Set) Select(filter Filter) iter.Seq[*Fact] {
 }
 
 // Find returns the first fact that matches a filter, or nil.
-func (s *Set) Find(filter Filter) *Fact {
-	for f := range s.Select(filter) {
-		return f
-	}
-	return nil
-}
+func (s *Set) Find(filter Filter) *Fact { return firstOf(s.Select(filter)) }
 
 // All iterates over all facts, the smallest size first. A question should not need to.
 func (s *Set) All() iter.Seq[*Fact] { return s.Select(Filter{Domain: Everywhere()}) }

@@ -30,11 +30,34 @@ func (r Reader) skipSingleSizes(cells iter.Seq[*Fact]) iter.Seq[*Fact] {
 	}
 }
 
-func isEmpty(cells iter.Seq[*Fact]) bool {
-	for range cells {
-		return false
+// firstOf returns nil if there are no cells.
+func firstOf(cells iter.Seq[*Fact]) *Fact {
+	for f := range cells {
+		return f
 	}
-	return true
+	return nil
+}
+
+// findSpanOfMatrices returns the sizes up to the largest of the job's matrices, or all if the job has no single size.
+// A single size brings no check runs, so a jump between it and a matrix would stay unseen.
+func (k *Knowledge) findSpanOfMatrices() proto.Domain {
+	if k.reader.Index == nil || !slices.ContainsFunc(k.sweeps, k.reader.isOfSingleSize) {
+		return Everywhere()
+	}
+
+	// Each step finds the largest batch size that has a longer cell, so few cells are read.
+	span := proto.Domain{SeqLen: proto.Range{1, 0}, Batch: proto.Range{1, 0}}
+	for {
+		longer := Filter{Domain: Everywhere(), Test: k.MatchesTorch, Backward: true}
+		longer.SeqLen[0] = span.SeqLen[1] + 1
+
+		f := firstOf(k.reader.skipSingleSizes(k.Cells.Select(longer)))
+		if f == nil {
+			return span
+		}
+		span.SeqLen[1] = f.SeqLen
+		span.Batch[1] = max(span.Batch[1], f.Batch)
+	}
 }
 
 func (r Reader) hasOnlySingleSizes(t *Table) bool {

@@ -61,25 +61,8 @@ func (k *Knowledge) findVouched() Vouched {
 		SeqLen: proto.Range{1, v.Checked.SeqLen},
 		Batch:  proto.Range{1, v.Checked.Batch},
 	})
-	v.Range = v.Range.Within(k.findSpanOfMatrices(corners))
+	v.Range = v.Range.Within(k.findSpanOfMatrices())
 	return v
-}
-
-// findSpanOfMatrices returns the sizes up to the largest of the job's matrices, if a single size lies beyond those.
-// Otherwise it returns all. A single size brings no check runs, so a jump between it and a matrix would stay unseen.
-func (k *Knowledge) findSpanOfMatrices(corners []Size) proto.Domain {
-	isSingle := func(size Size) bool { return slices.ContainsFunc(k.Cells.At(size), k.reader.isSingleSize) }
-	if k.reader.Index == nil || !slices.ContainsFunc(corners, isSingle) {
-		return Everywhere()
-	}
-
-	span := proto.Domain{SeqLen: proto.Range{1, 0}, Batch: proto.Range{1, 0}}
-	all := k.Cells.Select(Filter{Domain: Everywhere(), Test: k.MatchesTorch})
-	for f := range k.reader.skipSingleSizes(all) {
-		span.SeqLen[1] = max(span.SeqLen[1], f.SeqLen)
-		span.Batch[1] = max(span.Batch[1], f.Batch)
-	}
-	return span
 }
 
 // WithoutChecks returns the sizes that are vouched for if check runs need not reach them.
