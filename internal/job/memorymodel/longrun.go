@@ -11,13 +11,13 @@ const (
 	// a second. It ends earlier once longRunPasses orders in a row have fitted.
 	LongRunWork   = 1 << 22
 	longRunPasses = 4000
-	// longRunHeadroom takes in the caps that a quota's other margins lead to.
-	longRunHeadroom = 0.08
+	// longRunHeadroom takes in the caps that a quota's other margins lead to, and those of a formula.
+	longRunHeadroom = 1
 	// expandableSlowdown is how many times as long a replay takes with expandable segments.
 	expandableSlowdown = 4
-	// The more orders have been replayed, the less a rarer one exceeds their worst. So the allowance falls from a
-	// quarter of what they have lost, with up to fewOrders, to a sixteenth with manyOrders.
-	fewOrders, manyOrders = 200, 800
+	// The more replays there have been, the less a rarer order exceeds their worst. So the allowance falls from a
+	// quarter of what they have lost, with up to fewReplays, to a sixteenth with manyReplays.
+	fewReplays, manyReplays = 200, 800
 )
 
 // LongRun is what a job needs whose steps have any size up to a given one.
@@ -43,7 +43,7 @@ func (r Replayer) ReplayLongRun(m Model, s Size, search orders.Search) (LongRun,
 	})
 
 	lost := max(0, found.Cap-peak)
-	allowance := lost / 4 * fewOrders / proto.Bytes(min(max(found.Orders, fewOrders), manyOrders))
+	allowance := lost / 4 * fewReplays / proto.Bytes(min(max(found.Replays, fewReplays), manyReplays))
 	return LongRun{Cap: found.Cap, Allowance: allowance, Work: found.Work}, err
 }
 

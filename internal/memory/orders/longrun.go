@@ -13,6 +13,8 @@ import (
 const (
 	// mostRungs is the most sizes before the full one in an order, unless the job has more steps.
 	mostRungs = 6
+	// One order in ordersPerEpoch is a short epoch of shortEpochSteps steps.
+	ordersPerEpoch, shortEpochSteps = 8, 20
 	// Confirm replays up to confirmingEpochs orders of epochSteps steps.
 	confirmingEpochs, epochSteps = 150, 50
 )
@@ -39,24 +41,14 @@ func LongRun(run allocator.Scalable) (_ Loop, hasSteps bool) {
 // Confirm returns the lowest cap from a given one on under which some whole epochs of a LongRun fit. Only the Settings,
 // From, Work and Stop of the search are used.
 //
-// Short orders do not show all that can go wrong. A long one comes to many states of the cache, and in one of them the
-// segments in use may just fill the cap, so that a small block finds no room. That happens under few caps, but then
-// to many data sets. So it is looked for only under the cap that a job really gets.
+// A long order comes to many states of the cache, and in one of them the segments in use may just fill the cap, so
+// that a small block finds no room. Such orders cost much, so they are tried only under the cap that a job really gets.
 func (l Loop) Confirm(s Search) Found {
 	// The room for small blocks is not exact, so the next two caps are tried too.
-	s.Headroom = float64(3*proto.DefaultStep) / float64(s.From)
+	s.Headroom = float64(2*proto.DefaultStep) / float64(s.From)
 	s.Passes = confirmingEpochs
-	s.staysNear = true
 
-	l.Draw = func(random *rand.Rand) []Turn {
-		least := 0.5 * random.Float64()
-		turns := make([]Turn, max(epochSteps, len(l.steps)))
-		for i := range turns {
-			scale := least + float64(1.2*(1-least)*random.Float64()) // a sixth of the steps are cut to the full size
-			turns[i] = Turn{Step: l.steps[i%len(l.steps)], Scale: min(1, scale)}
-		}
-		return turns
-	}
+	l.Draw = func(random *rand.Rand) []Turn { return drawEpoch(random, l.steps, epochSteps) }
 	return l.FindCap(s)
 }
 
@@ -147,8 +139,12 @@ func findPeak(blocks []allocator.ScalableBlock) (peak int64) {
 
 // drawTurns returns one order. What a step loses depends mostly on the first step, which places the workspaces and the
 // optimizer's state, and on each step that is larger than all before it. So many short orders, which often rise, find
-// more than a few long ones.
+// more than a few long ones. But some fail bands show only after the cache has been emptied several times.
 func drawTurns(random *rand.Rand, steps []*Step) []Turn {
+	if random.IntN(ordersPerEpoch) == 0 {
+		return drawEpoch(random, steps, shortEpochSteps)
+	}
+
 	// Some orders keep one size for a whole epoch. They are right even if the steps that were found are only layers.
 	stepsOfOneSize := 1
 	sizes := 2 + random.IntN(max(len(steps)+1, mostRungs))
@@ -162,6 +158,17 @@ func drawTurns(random *rand.Rand, steps []*Step) []Turn {
 		for range stepsOfOneSize {
 			turns = append(turns, Turn{Step: steps[len(turns)%len(steps)], Scale: scale})
 		}
+	}
+	return turns
+}
+
+// drawEpoch returns an order of at least so many steps, whose sizes follow no pattern.
+func drawEpoch(random *rand.Rand, steps []*Step, count int) []Turn {
+	least := 0.5 * random.Float64()
+	turns := make([]Turn, max(count, len(steps)))
+	for i := range turns {
+		scale := least + float64(1.2*(1-least)*random.Float64()) // a sixth of the steps are cut to the full size
+		turns[i] = Turn{Step: steps[i%len(steps)], Scale: min(1, scale)}
 	}
 	return turns
 }

@@ -11,7 +11,6 @@
 package orders
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -19,8 +18,12 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// fewestOrders are replayed whatever they cost.
-const fewestOrders = 8
+const (
+	// fewestOrders are replayed whatever they cost.
+	fewestOrders = 8
+	// percentForBands is the share of a search's work that goes to the caps within its headroom.
+	percentForBands = 60
+)
 
 // Loop is a job whose steps can come in many orders.
 type Loop struct {
@@ -42,90 +45,104 @@ type Search struct {
 	Settings allocator.Settings
 	// From is the lowest cap to try.
 	From proto.Bytes
-	// Headroom is the share above the cap so far within which some orders are tried. An order that fits one cap may
-	// fail under a higher one, at which the allocator empties its cache later, and a job gets more than is found here.
+	// Headroom is the share above the cap so far within which some orders are tried under every cap. An order that fits
+	// one cap may fail under a higher one, at which the allocator empties its cache later, and a job gets more than is
+	// found here.
 	Headroom float64
 	// Passes orders in a row must fit, unless Work allocations and frees have been replayed first.
 	Passes, Work int
 	// Stop, if set, ends the search early. Its result is then of no use.
 	Stop func() bool
-
-	// staysNear tries no cap beyond the headroom.
-	staysNear bool
 }
 
 // Found is the result of a search.
 type Found struct {
 	Cap proto.Bytes
-	// Orders is how many were replayed, and Work counts their allocations and frees.
-	Orders, Work int
+	// Orders is how many were tried, in so many Replays. Work counts the allocations and frees of those.
+	Orders, Replays, Work int
 }
 
 // FindCap raises a cap until many random orders in a row fit in it. Rarer orders are worse still, so the caller must
 // add an allowance.
 func (l Loop) FindCap(s Search) Found {
-	const highest = 1 << 58
-	goesOn := func() bool { return s.Stop == nil || !s.Stop() }
+	f := &finder{loop: l, search: s, found: Found{Cap: s.From}}
 	random := rand.New(rand.NewPCG(1, 2))
 
-	found := Found{Cap: s.From}
-	hasWorkLeft := func() bool { return found.Work < s.Work || found.Orders < fewestOrders }
-	for passes := 0; passes < s.Passes && hasWorkLeft() && goesOn(); found.Orders++ {
+	var passes, workOnBands int
+	for passes < s.Passes && (f.hasWorkLeft() || f.found.Orders < fewestOrders) && !f.isStopped() {
 		order := l.Draw(random)
+		f.found.Orders++
+		before := f.found
+
+		// Many replays of few orders find the bands, and one replay of many orders finds the rare ones that need most.
+		isKnownToFit := false
+		if s.Headroom > 0 && 100*workOnBands <= percentForBands*f.found.Work {
+			isKnownToFit = f.raiseAboveBands(order)
+			workOnBands += f.found.Work - before.Work
+		}
+		if !isKnownToFit {
+			f.raiseUntilFits(order)
+		}
+
 		passes++
-
-		limit := found.Cap + s.findExtra(found)
-		for raise := limit / 200; limit < highest && goesOn(); raise += raise / 2 {
-			result := l.replay(order, s.Settings, limit, found.Cap)
-			found.Work += result.work
-			if result.needed > found.Cap {
-				found.Cap = result.needed
-				passes = 0
-			}
-			if result.fits {
-				break
-			}
-
-			limit = (limit + raise + 1).RoundUp(proto.DefaultStep)
-			found.Cap = limit
+		if f.found.Cap > before.Cap {
 			passes = 0
 		}
 	}
-	return found
+	return f.found
 }
 
-// findExtra returns how far above the cap so far the next order is tried. Every third one gets twice the cap,
-// which shows the narrow fail bands of all caps up to there. The others are spread over the headroom.
-func (s Search) findExtra(sofar Found) proto.Bytes {
-	if looksFar := s.Headroom > 0 && !s.staysNear && showsBands(s.Settings); looksFar && sofar.Orders%3 == 2 {
-		return sofar.Cap
+// finder is a search that is under way.
+type finder struct {
+	loop   Loop
+	search Search
+	found  Found
+}
+
+func (f *finder) hasWorkLeft() bool { return f.found.Work < f.search.Work }
+
+func (f *finder) isStopped() bool { return f.search.Stop != nil && f.search.Stop() }
+
+// raiseUntilFits raises the cap, by ever larger steps, until an order fits in it.
+func (f *finder) raiseUntilFits(order []Turn) {
+	const highest = 1 << 58
+	for raise := f.found.Cap / 200; f.found.Cap < highest && !f.isStopped(); raise += raise / 2 {
+		if _, fits := f.replay(order, f.found.Cap); fits {
+			return
+		}
+		f.found.Cap = (f.found.Cap + raise + 1).RoundUp(proto.DefaultStep)
 	}
-	_, share := math.Modf(float64(sofar.Orders) * math.Phi)
-	return proto.Bytes(share * s.Headroom * float64(sofar.Cap)).RoundDown(proto.DefaultStep)
 }
 
-// showsBands reports whether a replay shows the fail bands below its cap. It does not if the allocator gives back more
-// than whole segments, or acts on its cap before it gets there.
-func showsBands(s allocator.Settings) bool { return !s.Expandable && s.GCThreshold == 0 && !s.NoRetry }
-
-// outcome is what the replay of one order shows.
-type outcome struct {
-	fits bool
-	// needed is the end of the highest range of lower caps under which the order is sure to fail, or 0.
-	needed proto.Bytes
-	// work counts the actions.
-	work int
-}
-
-// replay takes the steps in one order under a cap. It also looks for the caps between floor and that one which fail.
+// raiseAboveBands raises the cap above the highest one within the headroom under which an order fails. It reports
+// whether the order has been seen to fit the cap.
 //
-// Say that the allocator has held at most 484 MiB, and now takes 2 MiB more with no unused segment to give back. Under
-// a cap of 484 it would have done all the same so far, and would fail here. So one replay finds such narrow fail bands.
-func (l Loop) replay(order []Turn, settings allocator.Settings, limit, floor proto.Bytes) (result outcome) {
-	a := allocator.New(settings, allocator.Limit{Cap: max(1, int64(limit)-l.Small)}, 0)
-	open := []*cursor{Turn{Step: l.Fixed, Scale: 1}.open(0)}
+// A run that has held at most 484 MiB under a cap of 600 would have done the same under each cap in between. So the
+// next one to try is 482, and a few replays cover all caps, even a band of 2 MiB.
+func (f *finder) raiseAboveBands(order []Turn) (fits bool) {
+	top := (f.found.Cap + proto.Bytes(f.search.Headroom*float64(f.found.Cap))).RoundUp(proto.DefaultStep)
+
+	for limit := top; f.hasWorkLeft() && !f.isStopped(); {
+		held, fits := f.replay(order, limit)
+		if !fits {
+			f.found.Cap = limit + proto.DefaultStep
+			return limit < top
+		}
+
+		limit = (min(held, limit) - 1).RoundDown(proto.DefaultStep)
+		if limit < f.found.Cap {
+			return true
+		}
+	}
+	return false
+}
+
+// replay takes the steps in one order under a cap. If they fit, it returns the most that the allocator has held.
+func (f *finder) replay(order []Turn, limit proto.Bytes) (held proto.Bytes, fits bool) {
+	f.found.Replays++
+	a := allocator.New(f.search.Settings, allocator.Limit{Cap: max(1, int64(limit)-f.loop.Small)}, 0)
+	open := []*cursor{Turn{Step: f.loop.Fixed, Scale: 1}.open(0)}
 	var due []*cursor
-	findsBands := limit > floor && showsBands(settings)
 
 	for position, turn := range order {
 		open = slices.DeleteFunc(open, func(c *cursor) bool { return len(c.left) == 0 })
@@ -136,19 +153,11 @@ func (l Loop) replay(order []Turn, settings allocator.Settings, limit, floor pro
 		due = appendDue(due[:0], open, end)
 
 		for next := findNext(due, end); next != nil; next = findNext(due, end) {
-			result.work++
-			before := a.PeakReserved()
+			f.found.Work++
 			if !next.advance(a) {
-				return result
-			}
-
-			isHigher := a.PeakReserved() > max(before, int64(floor)-l.Small)
-			if findsBands && isHigher && a.Pinned() > before {
-				result.needed = proto.Bytes(a.Pinned() + l.Small).RoundUp(proto.DefaultStep)
+				return 0, false
 			}
 		}
 	}
-
-	result.fits = true
-	return result
+	return proto.Bytes(a.Stats().ReservedPeak + f.loop.Small), true
 }

@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/memory/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -54,17 +53,19 @@ func TestConfirmLeavesOnlyABandThatIsNear(t *testing.T) {
 	}
 }
 
-func TestOneReplayFindsANarrowFailBandBelowItsCap(t *testing.T) {
-	step := newStepWithNarrowBand()
-	loop := Loop{Fixed: NewStep(nil, nil)}
-	replayUnder := func(limit proto.Bytes) outcome {
-		return loop.replay([]Turn{{Step: step, Scale: 1}}, allocator.Settings{}, limit*proto.MiB, 1000*proto.MiB)
+func TestAFewReplaysFindANarrowFailBandFarAboveTheCap(t *testing.T) {
+	order := []Turn{{Step: newStepWithNarrowBand(), Scale: 1}}
+	loop := Loop{Fixed: NewStep(nil, nil), Draw: func(*rand.Rand) []Turn { return order }}
+	fitsUnder := func(limit proto.Bytes) bool {
+		_, fits := (&finder{loop: loop}).replay(order, limit*proto.MiB)
+		return fits
 	}
-
-	if !replayUnder(1048).fits || replayUnder(1050).fits || !replayUnder(1052).fits {
+	if !fitsUnder(600) || !fitsUnder(1048) || fitsUnder(1050) || !fitsUnder(1052) {
 		t.Fatal("the step does not fail at 1050 MiB alone")
 	}
-	if got := replayUnder(1080); !got.fits || got.needed != 1052*proto.MiB {
-		t.Errorf("got %+v, want it to need 1052 MiB", got)
+
+	found := loop.FindCap(Search{From: 600 * proto.MiB, Headroom: 1, Passes: 1, Work: 1 << 16})
+	if found.Cap != 1052*proto.MiB || found.Replays > 4 {
+		t.Errorf("got %+v, want 1052 MiB after a few replays", found)
 	}
 }
