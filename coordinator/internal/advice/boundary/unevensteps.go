@@ -1,6 +1,7 @@
 package boundary
 
 import (
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -13,11 +14,7 @@ func (q *Query) AllowForUnevenSteps(f Finding) Finding {
 		return f
 	}
 
-	margin := q.FindStepsMargin(f)
-	margin.Bytes = max(0, margin.Bytes)
-	if !q.Options.VerdictOnly && f.AllocatorCap > 0 {
-		margin.Bytes += q.Models.ConfirmUnevenSteps(q.Request(), f.AllocatorCap+margin.Bytes)
-	}
+	margin := q.findConfirmedStepsMargin(f)
 	if margin.Bytes == 0 {
 		return f
 	}
@@ -28,6 +25,24 @@ func (q *Query) AllowForUnevenSteps(f Finding) Finding {
 		f.bisected = nil
 	}
 	return f
+}
+
+func (q *Query) findConfirmedStepsMargin(f Finding) sizing.Margin {
+	if set := q.Options.OfSet; set.Covers(f.AllocatorCap) {
+		return sizing.Margin{Rule: sizing.InputOrders, Bytes: set.Margin, Why: sizing.ReplayedUnevenSteps}
+	}
+
+	margin := q.FindStepsMargin(f)
+	margin.Bytes = max(0, margin.Bytes)
+	if !q.Options.VerdictOnly && f.AllocatorCap > 0 {
+		margin.Bytes += q.Models.ConfirmUnevenSteps(q.Request(), f.AllocatorCap+margin.Bytes)
+	}
+	return margin
+}
+
+// DescribeSteps returns what the answer for a set passes on to its members.
+func (f Finding) DescribeSteps() models.StepsOfSet {
+	return models.StepsOfSet{Cap: f.AllocatorCap, Margin: sizing.Margins(f.Margins).Total(sizing.InputOrders)}
 }
 
 // FindStepsMargin returns what a finding's margins lack for a whole run whose steps differ in size.

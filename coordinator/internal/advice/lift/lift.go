@@ -28,6 +28,8 @@ type Group struct {
 	table *facts.Table
 	// isAsStored says that nothing raises its pieces.
 	isAsStored bool
+	// assumesEvenSteps leaves out the margin for steps of different sizes.
+	assumesEvenSteps bool
 	// standsInFor is the part that it answers for, if that has another driver or version.
 	standsInFor *parts.Part
 	// ownSizes are those at which that part has a formula of its own, and needs no stand-in.

@@ -21,6 +21,14 @@ const (
 	confirmationsPerLongRun = 4
 )
 
+// StepsOfSet is the cap of the largest size of a set, and the part of it that is for steps of different sizes. That
+// size's long run has had the steps of all smaller ones. So they need no long runs of their own, and get its margin.
+type StepsOfSet struct{ Cap, Margin proto.Bytes }
+
+// Covers reports whether the margin holds for a member that has this cap without it. It does not hold for a spike, which
+// the long run has not come near.
+func (s StepsOfSet) Covers(limit proto.Bytes) bool { return limit > 0 && limit <= s.Cap }
+
 // longRunKey is all that the replay of a long run depends on.
 type longRunKey struct {
 	model    proto.Digest

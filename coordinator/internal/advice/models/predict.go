@@ -40,6 +40,8 @@ type Options struct {
 	// VerdictOnly is for a caller that reads no recordings, and wants only the warnings of an answer. A stored
 	// recording then counts as one that can be replayed, unless that has been tried in vain.
 	VerdictOnly bool
+	// OfSet is for a size that is asked about as a member of a set.
+	OfSet StepsOfSet
 	// Work, if set, is increased by what the replays of this size cost, whether or not they were cached.
 	Work *int64
 }

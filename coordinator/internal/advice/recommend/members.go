@@ -16,7 +16,8 @@ import (
 
 // A fleet's answer for a set of sizes is at least each member's own quota, and is trusted only if all of those are.
 // A set may have millions of members, and a quota may take a replay. So the served formula speaks for all members
-// that it shows to be covered, and only the others are asked about.
+// that it shows to be covered, and only the others are asked about. For steps of different sizes, see
+// models.StepsOfSet.
 
 const (
 	// surveyWork is how many events the replays for one set may take, which is about half a second. It is not a time,
@@ -55,6 +56,8 @@ func (r row) domain() proto.Domain {
 // survey goes through the members of one set.
 type survey struct {
 	asked *openQuestion
+	// steps is from the answer for the largest member.
+	steps models.StepsOfSet
 	// isDownward begins with the largest member.
 	isDownward bool
 	// isSettled reports whether the answer of the formulas for some members leaves nothing to ask about them.
@@ -73,7 +76,7 @@ func (s *survey) walk(r row) bool {
 	if r.first > r.last {
 		return true
 	}
-	bound, coverage := s.asked.boundByFormulas(r.domain())
+	bound, coverage := s.asked.boundByFormulas(r.domain(), models.Options{OfSet: s.steps})
 	isSpent := s.work >= surveyWork
 	size := r.at(r.first)
 	switch {
@@ -99,7 +102,7 @@ func (s *survey) ask(size facts.Size) (boundary.Finding, error) {
 	settings := s.asked.main.Models.Settings
 	isQuickExact := settings.MaxSplit == 0 && settings.GCThreshold == 0
 	s.work += workPerMember * int64(len(s.asked.parts))
-	return s.asked.find(size, models.Options{Quick: isQuickExact, Work: &s.work}, findSingle)
+	return s.asked.find(size, models.Options{Quick: isQuickExact, OfSet: s.steps, Work: &s.work}, findSingle)
 }
 
 // listDoubts returns a warning if the survey has left members out.
@@ -125,7 +128,7 @@ type shortfall struct {
 // findShortfall holds the answer for a set against its members, which may come in several rows.
 func (oq *openQuestion) findShortfall(set boundary.Finding, rows ...row) *shortfall {
 	lack := &shortfall{set: set}
-	members := survey{asked: oq, isDownward: true, isSettled: lack.isSettled, visit: lack.add}
+	members := survey{asked: oq, steps: set.DescribeSteps(), isDownward: true, isSettled: lack.isSettled, visit: lack.add}
 	for _, r := range rows {
 		members.walk(r)
 	}

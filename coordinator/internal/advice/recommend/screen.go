@@ -32,6 +32,8 @@ type screen struct {
 	part   parts.Part
 	finder *boundary.Finder
 	caps   formulaset.Set
+	// evenCaps lack the margin for steps of different sizes. They are nil if the job has no such steps.
+	evenCaps formulaset.Set
 }
 
 // listScreens returns one for each part, or nil if a part has no results.
@@ -44,21 +46,26 @@ func (oq *openQuestion) listScreens() (screens []screen) {
 		if err != nil {
 			return nil
 		}
-		screens = append(screens, screen{part, finder, listServedCaps(finder)})
+
+		s := screen{part: part, finder: finder, caps: listServedCaps(finder, lift.Open)}
+		if finder.MayHaveUnevenSteps() {
+			s.evenCaps = listServedCaps(finder, lift.OpenForEvenSteps)
+		}
+		screens = append(screens, s)
 	}
 	return screens
 }
 
 // listServedCaps returns the caps for a job's torch, raised to what is known today. It prefers those that were fitted
 // under the job's kind of quota.
-func listServedCaps(finder *boundary.Finder) (caps formulaset.Set) {
+func listServedCaps(finder *boundary.Finder, open func(*parts.Fleet, *facts.Fit) *lift.Group) (caps formulaset.Set) {
 	fits := lists.Keep(finder.Fits(), func(fit *facts.Fit) bool { return finder.UsesTorch(fit.Group().Torch) })
 	hasKind := func(fit *facts.Fit) bool { return fit.Key.QuotaKind == finder.Kind }
 	if slices.ContainsFunc(fits, hasKind) {
 		fits = lists.Keep(fits, hasKind)
 	}
 	for _, fit := range fits {
-		caps = append(caps, lift.Open(finder.Fleet(), fit).Serve().Target(proto.TargetCap)...)
+		caps = append(caps, open(finder.Fleet(), fit).Serve().Target(proto.TargetCap)...)
 	}
 	return caps
 }
@@ -76,7 +83,7 @@ func (s screen) findCoverage(d proto.Domain) coverage {
 
 // boundByFormulas returns an answer that holds for each size of a domain, if the formulas cover them all. It takes the
 // same steps as a quota, so it has the same margins for the question, and the same warnings.
-func (oq *openQuestion) boundByFormulas(d proto.Domain) (boundary.Finding, coverage) {
+func (oq *openQuestion) boundByFormulas(d proto.Domain, o models.Options) (boundary.Finding, coverage) {
 	if len(oq.screens()) == 0 {
 		return boundary.Finding{}, coversNone
 	}
@@ -86,7 +93,7 @@ func (oq *openQuestion) boundByFormulas(d proto.Domain) (boundary.Finding, cover
 	}
 	var answers []parts.Answered[boundary.Finding]
 	for _, s := range oq.screens() {
-		q := s.finder.Ask(facts.Size{SeqLen: d.SeqLen[1], Batch: d.Batch[1]}, models.Options{}).ForManyInputs()
+		q := s.finder.Ask(facts.Size{SeqLen: d.SeqLen[1], Batch: d.Batch[1]}, o).ForManyInputs()
 		if q.LimitsProcess() && !q.Outside.IsKnown() {
 			return boundary.Finding{}, coversNone
 		}
@@ -100,19 +107,34 @@ func (oq *openQuestion) boundByFormulas(d proto.Domain) (boundary.Finding, cover
 	return oq.complete(answers), coversAll
 }
 
+// findHighest returns the most that some caps give in a domain, or 0.
+func findHighest(caps formulaset.Set, d proto.Domain) (highest proto.Bytes) {
+	for _, c := range caps {
+		for _, shared := range (formulaset.Sizes{d}).Within(c.Domain) {
+			// No term of a cap shrinks with the size.
+			highest = max(highest, c.Bytes(shared.SeqLen[1], shared.Batch[1]))
+		}
+	}
+	return highest
+}
+
 // findHighestCap returns the most that the caps give in a domain, with their doubts. q is for its largest size.
 func (s screen) findHighestCap(q *boundary.Query, d proto.Domain) boundary.Finding {
 	f := boundary.NewFinding(answer.BasisCoefficients, proto.Boundary{})
 	f.Allowances.Kind = sizing.Bound
 	f.Stream = &answer.Stream{Shortest: d.SeqLen[0], Longest: d.SeqLen[1]} // so that it rests on no single cell
 	for _, c := range s.caps {
-		for _, shared := range (formulaset.Sizes{d}).Within(c.Domain) {
-			// No term of a cap shrinks with the size.
-			f.Boundary = max(f.Boundary, c.Bytes(shared.SeqLen[1], shared.Batch[1]).RoundUp(f.Step))
+		if len((formulaset.Sizes{d}).Within(c.Domain)) > 0 {
 			f.Torch = cmp.Or(f.Torch, c.Group.Torch)
 			f = f.Warn(formulaset.Warnings(c).Doubts()...)
 		}
 	}
+
+	f.Boundary = findHighest(s.caps, d).RoundUp(f.Step)
+	if even := findHighest(s.evenCaps, d).RoundUp(f.Step); q.Options.OfSet.Covers(even) {
+		f.Boundary = min(f.Boundary, even+q.Options.OfSet.Margin)
+	}
+
 	// A formula reads no trace, so it cannot tell that one is lost.
 	for cell := range q.SelectOnlyBisected(d) {
 		if !cell.IsUnhinderedBy(proto.QuotaAllocator, f.Boundary) && !q.Ask(cell.Size, q.Options).HasReplay(cell) {

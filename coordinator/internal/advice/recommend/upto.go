@@ -49,7 +49,11 @@ func (l *Line) FindMisfit(n int, quota proto.Bytes) (misfit int, doubts warning.
 		}
 		return misfit == NoSize
 	}
+
 	members := survey{asked: l.asked, isSettled: fits, visit: visit}
+	if largest, err := l.asked.find(l.sizeAt(n), models.Options{}, findSingle); err == nil {
+		members.steps = largest.DescribeSteps()
+	}
 	members.walk(l.membersBelow(n))
 	return misfit, members.listDoubts()
 }

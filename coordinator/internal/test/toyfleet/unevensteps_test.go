@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/answers/answer"
 	"github.com/oomfleet/oomfleet/internal/memory/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -73,5 +74,25 @@ func TestTheFormulaOfABisectedJobWithUnevenStepsCoversItsQuotas(t *testing.T) {
 			t.Errorf("length %d gets %s, %s from its formula and %s with even steps",
 				length, quota, piece.Bytes(length, 1), without)
 		}
+	}
+}
+
+// The formula of such a job lies far above most of its quotas, so it must not speak for the smaller sizes.
+func TestTheLargestLengthWithUnevenStepsIsNotHeldToTheFormula(t *testing.T) {
+	t.Parallel()
+	r := &setRig{Rig: reachUpTo(NewToyRig(t, sim.Driver), proto.MaxSeqLen)}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 128, 256]"})
+
+	const length = 110
+	limit := r.askAlone(ofLength(length)).Quota
+	if piece, _ := PieceAt(r.ToyAnswers().Caps(sim.Driver), ofLength(length)); piece.Bytes(length*9/10, 1) <= limit {
+		t.Fatal("the formula is too tight to show anything")
+	}
+
+	largest, err := r.keptAdviser().FindLargest(r.questionFor(facts.Size{Batch: 1}), limit)
+	r.Must(err)
+	if !largest.At.Trusted || largest.At.Quota > limit || largest.Value < length*95/100 {
+		t.Errorf("length %d gets %s, but the largest for that is %d with %s and the reasons %v",
+			length, limit, largest.Value, largest.At.Quota, largest.At.Reasons)
 	}
 }
