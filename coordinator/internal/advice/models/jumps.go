@@ -112,7 +112,7 @@ func ListUncheckedSides(m jumps.Map, known *facts.Knowledge, checks []*facts.Fac
 		hasNoOtherLength := isEnclosed && lengths[len(lengths)-1]-lengths[0] < len(lengths)
 		isChecked := len(passed) > 0 && (len(lengths) >= jumps.FewestLengths || hasNoOtherLength)
 		ran := slices.Concat(recorded, passed)
-		isChecked = isChecked && !mayHideStep(m, keepSweptLengths(sizes, swept), ran, checks)
+		isChecked = isChecked && !mayHideStep(m, sizes, swept, ran, checks)
 		needsNone := isEnclosed && len(lists.Keep(sizes, known.Vouched().HasAllRun)) == len(sizes)
 		if !isChecked && !needsNone {
 			unchecked = append(unchecked, side)
@@ -131,18 +131,19 @@ func keepSweptLengths(side formulaset.Sizes, swept proto.Domain) formulaset.Size
 	return side.Within(proto.Domain{SeqLen: inside.Span().SeqLen, Batch: facts.From(1)})
 }
 
-// mayHideStep reports whether a side has not yet run just after any of its round lengths. Where the side begins after
-// one, a run shows only the known jump. None is asked of a job whose padding is known, or that accepts only the
-// multiples of some length.
-func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []facts.Size, checks []*facts.Fact) bool {
-	if len(side) == 0 || !m.Padding.IsZero() || acceptsOnlyMultiples(m, checks) {
+// mayHideStep reports whether a side has a round length among the swept ones, and has not yet run just after any of its
+// round lengths, swept or not. Where the side begins after one, a run shows only the known jump. None is asked of a job
+// whose padding is known, or that accepts only the multiples of some length.
+func mayHideStep(m jumps.Map, side formulaset.Sizes, swept proto.Domain, ran []facts.Size, checks []*facts.Fact) bool {
+	inSweep := keepSweptLengths(side, swept)
+	if len(inSweep) == 0 || !m.Padding.IsZero() || acceptsOnlyMultiples(m, checks) {
 		return false
 	}
-	lengths := side.Span().SeqLen
+
 	isAfterRound := func(s facts.Size) bool {
 		return s.SeqLen%jumps.SmallestStep == 1 && side.Contains(s.SeqLen-1, s.Batch)
 	}
-	return jumps.FindRoundest(lengths, jumps.SmallestStep) > 0 && !slices.ContainsFunc(ran, isAfterRound)
+	return jumps.FindRoundest(inSweep.Span().SeqLen, jumps.SmallestStep) > 0 && !slices.ContainsFunc(ran, isAfterRound)
 }
 
 // acceptsOnlyMultiples reports whether a check run has crashed at a length that lacks a factor of all that have run.
