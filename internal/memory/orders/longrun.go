@@ -35,6 +35,7 @@ func LongRun(run allocator.Scalable) (_ Loop, hasSteps bool) {
 	loop.Peak = proto.Bytes(findPeak(run.Blocks))
 	loop.steps = steps
 	loop.Draw = func(random *rand.Rand) []Turn { return drawTurns(random, steps) }
+	loop.Vary = varyTurns
 	return loop, true
 }
 
@@ -49,6 +50,7 @@ func (l Loop) Confirm(s Search) Found {
 	s.Passes = confirmingEpochs
 
 	l.Draw = func(random *rand.Rand) []Turn { return drawEpoch(random, l.steps, epochSteps) }
+	l.Vary = nil
 	return l.FindCap(s)
 }
 
@@ -160,6 +162,18 @@ func drawTurns(random *rand.Rand, steps []*Step) []Turn {
 		}
 	}
 	return turns
+}
+
+// varyTurns returns an order in which a third of the steps below the full size have changed by up to a quarter.
+func varyTurns(random *rand.Rand, order []Turn) []Turn {
+	varied := slices.Clone(order)
+	for i, turn := range varied {
+		if turn.Scale < 1 && random.IntN(3) == 0 {
+			factor := 0.75 + float64(0.5*random.Float64())
+			varied[i].Scale = min(1, turn.Scale*factor)
+		}
+	}
+	return varied
 }
 
 // drawEpoch returns an order of at least so many steps, whose sizes follow no pattern.

@@ -193,3 +193,18 @@ func TestAJobInWhichNothingGrowsHasNoLongRun(t *testing.T) {
 		t.Error("it has one")
 	}
 }
+
+func TestVaryingTheWorstOrdersLeadsToOnesThatAreNeverDrawn(t *testing.T) {
+	step := NewStep([]Block{{Size: 1000 << 20, Born: 0, Freed: 0.5, Power: 1}}, nil)
+	loop := Loop{Fixed: NewStep(nil, nil)}
+	loop.Draw = func(random *rand.Rand) []Turn { return []Turn{{Step: step, Scale: 0.5 * random.Float64()}} }
+	search := Search{From: 100 * proto.MiB, Passes: 4000, Work: 4000}
+
+	drawn := loop.FindCap(search).Cap
+	loop.Vary = varyTurns
+	varied := loop.FindCap(search).Cap
+
+	if drawn > 600*proto.MiB || varied < 1000*proto.MiB {
+		t.Errorf("the cap is %s, and %s from new orders alone", varied, drawn)
+	}
+}

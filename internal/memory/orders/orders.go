@@ -23,6 +23,8 @@ const (
 	fewestOrders = 8
 	// percentForBands is the share of a search's work that goes to the caps within its headroom.
 	percentForBands = 60
+	// A search varies the variedOrders worst ones, but not before it has drawn ordersBeforeVarying.
+	variedOrders, ordersBeforeVarying = 4, 200
 )
 
 // Loop is a job whose steps can come in many orders.
@@ -36,6 +38,8 @@ type Loop struct {
 	Small int64
 	// Draw returns a random order.
 	Draw func(*rand.Rand) []Turn
+	// Vary, if set, returns a random order that is like a given one.
+	Vary func(*rand.Rand, []Turn) []Turn
 
 	steps []*Step // of a LongRun
 }
@@ -70,7 +74,7 @@ func (l Loop) FindCap(s Search) Found {
 
 	var passes, workOnBands int
 	for passes < s.Passes && (f.hasWorkLeft() || f.found.Orders < fewestOrders) && !f.isStopped() {
-		order := l.Draw(random)
+		order := f.pickOrder(random)
 		f.found.Orders++
 		before := f.found
 
@@ -86,6 +90,7 @@ func (l Loop) FindCap(s Search) Found {
 
 		passes++
 		if f.found.Cap > before.Cap {
+			f.worst = append(f.worst, order)
 			passes = 0
 		}
 	}
@@ -97,6 +102,21 @@ type finder struct {
 	loop   Loop
 	search Search
 	found  Found
+	// worst has the orders that have raised the cap, the worst last.
+	worst [][]Turn
+}
+
+// pickOrder returns the next one to try. Orders that are worse than all of some hundred mostly resemble the worst of
+// those. So the second half of a search varies them, which finds about as much as four times the work would.
+func (f *finder) pickOrder(random *rand.Rand) []Turn {
+	hasDrawnEnough := 2*f.found.Work > f.search.Work && f.found.Orders > ordersBeforeVarying
+	isTurnOfNewOrder := f.found.Orders%4 == 0
+	if f.loop.Vary == nil || len(f.worst) == 0 || !hasDrawnEnough || isTurnOfNewOrder {
+		return f.loop.Draw(random)
+	}
+
+	recent := f.worst[max(0, len(f.worst)-variedOrders):]
+	return f.loop.Vary(random, recent[random.IntN(len(recent))])
 }
 
 func (f *finder) hasWorkLeft() bool { return f.found.Work < f.search.Work }
