@@ -25,8 +25,8 @@ const (
 // size's long run has had the steps of all smaller ones. So they need no long runs of their own, and get its margin.
 type StepsOfSet struct{ Cap, Margin proto.Bytes }
 
-// Covers reports whether the margin holds for a member that has this cap without it. It does not hold for a spike, which
-// the long run has not come near.
+// Covers reports whether the margin holds for a member that has this cap without it. It does not hold for a spike,
+// which the long run has not come near.
 func (s StepsOfSet) Covers(limit proto.Bytes) bool { return limit > 0 && limit <= s.Cap }
 
 // longRunKey is all that the replay of a long run depends on.

@@ -128,7 +128,8 @@ type shortfall struct {
 // findShortfall holds the answer for a set against its members, which may come in several rows.
 func (oq *openQuestion) findShortfall(set boundary.Finding, rows ...row) *shortfall {
 	lack := &shortfall{set: set}
-	members := survey{asked: oq, steps: set.DescribeSteps(), isDownward: true, isSettled: lack.isSettled, visit: lack.add}
+	members := survey{asked: oq, isDownward: true, isSettled: lack.isSettled, visit: lack.add}
+	members.steps = set.DescribeSteps()
 	for _, r := range rows {
 		members.walk(r)
 	}
