@@ -107,7 +107,7 @@ type finder struct {
 }
 
 // pickOrder returns the next one to try. Orders that are worse than all of some hundred mostly resemble the worst of
-// those. So the second half of a search varies them, which finds about as much as four times the work would.
+// those. So the second half of a search varies them.
 func (f *finder) pickOrder(random *rand.Rand) []Turn {
 	hasDrawnEnough := 2*f.found.Work > f.search.Work && f.found.Orders > ordersBeforeVarying
 	isTurnOfNewOrder := f.found.Orders%4 == 0
