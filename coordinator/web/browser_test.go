@@ -129,12 +129,20 @@ func (b *browser) noErrors(what string) {
 }
 
 // until waits for a script to be true, on this page or on one that it leads to.
+//
+// It does not use chromedp.Poll, which can lose track of a page that returns from the back/forward cache, and then
+// waits for ever. chromedp.Evaluate leaves it to the browser to find the page.
 func (b *browser) until(what, script string) {
 	b.Helper()
+	wait := chromedp.Evaluate[bool](`(async () => {
+		while (!(`+script+`)) await new Promise(requestAnimationFrame);
+		return true;
+	})()`, chromedp.EvalAwaitPromise)
+
 	for end := time.Now().Add(patience); ; {
 		// A page that goes into the back/forward cache is frozen, and with it the script and its own time limit.
 		attempt, cancel := context.WithTimeout(b.ctx, 5*time.Second)
-		_, err := chromedp.Run(attempt, chromedp.Poll[chromedp.Void](script))
+		_, err := chromedp.Run(attempt, wait)
 		cancel()
 		if err == nil {
 			return
