@@ -18,8 +18,11 @@ const (
 	// Runs up to these sizes have a lane of their own, so they never wait for a large one.
 	smallEvents = 200_000
 	smallFile   = 8 << 20
-	// laneWait is how long a request waits before it is refused.
-	laneWait = 5 * time.Second
+	// largeWait is how long a large request waits for its lane before it is refused.
+	largeWait = 5 * time.Second
+	// smallWait is the same for a small one. Small work is slow only on a busy machine, where asking again would not
+	// help, so it outlasts the replay that is ahead of it.
+	smallWait = 2 * replayWithin
 )
 
 var (
@@ -35,14 +38,15 @@ func newLanes(small, large int) lanes {
 }
 
 func (l lanes) enter(ctx context.Context, large bool) (leave func(), err error) {
-	lane := l.small
+	lane, patience := l.small, smallWait
 	if large {
-		lane = l.large
+		lane, patience = l.large, largeWait
 	}
+
 	select {
 	case lane <- struct{}{}:
 		return func() { <-lane }, nil
-	case <-time.After(laneWait):
+	case <-time.After(patience):
 		return nil, errBusy
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -81,7 +85,8 @@ func (s *runCache) replay(ctx context.Context, large bool, inUse *run, work func
 	if err = work(ctx); err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if large || err != nil {
+	// A reader who leaves a page cancels its requests, and the next page should not have to wait for a collection.
+	if large || err != nil && !errors.Is(err, context.Canceled) {
 		runtime.GC() // or the heap could grow to twice this work's peak
 	}
 	return err

@@ -39,3 +39,21 @@ func TestSmallRunsPassALargeOne(t *testing.T) {
 		}
 	})
 }
+
+func TestASmallRunWaitsForASlowOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLanes(1, 1)
+		leave, err := l.enter(t.Context(), false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(replayWithin, leave)
+
+		if _, err := l.enter(t.Context(), false); err != nil {
+			t.Errorf("behind a replay that took all of its time: %v", err)
+		}
+		if _, err := l.enter(t.Context(), false); !errors.Is(err, errBusy) {
+			t.Errorf("behind one that never ends: %v", err)
+		}
+	})
+}
