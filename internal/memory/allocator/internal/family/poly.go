@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/memory/allocator/internal/caching"
 )
@@ -13,14 +12,18 @@ import (
 type monomial struct{ l, b int }
 
 func (m monomial) at(seqLen, batch int) *big.Rat {
-	v := big.NewInt(1)
+	return new(big.Rat).SetInt(m.multiply(big.NewInt(1), cell{seqLen: seqLen, batch: batch}))
+}
+
+// multiply multiplies v by the monomial at a cell, in place, and returns it.
+func (m monomial) multiply(v *big.Int, c cell) *big.Int {
 	for range m.l {
-		v.Mul(v, big.NewInt(int64(seqLen)))
+		v.Mul(v, big.NewInt(int64(c.seqLen)))
 	}
 	for range m.b {
-		v.Mul(v, big.NewInt(int64(batch)))
+		v.Mul(v, big.NewInt(int64(c.batch)))
 	}
-	return new(big.Rat).SetInt(v)
+	return v
 }
 
 // term is one summand of a polynomial.
@@ -127,92 +130,6 @@ func basis(degree int, batches bool) []monomial {
 		}
 	}
 	return out
-}
-
-// solve finds the coefficients with which the monomials give y at every cell,
-// or nil: none fit, or the cells do not tell the monomials apart.
-func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
-	if len(cells) < len(monomials) || !mayFit(monomials, cells, y) {
-		return nil
-	}
-	width := len(monomials)
-	rows := make([][]*big.Rat, len(cells))
-	for i, c := range cells {
-		for _, m := range monomials {
-			rows[i] = append(rows[i], m.at(c.seqLen, c.batch))
-		}
-		rows[i] = append(rows[i], new(big.Rat).Set(y[i]))
-	}
-	for col := range width {
-		pivot := slices.IndexFunc(rows[col:], func(row []*big.Rat) bool { return row[col].Sign() != 0 })
-		if pivot < 0 {
-			return nil
-		}
-		rows[col], rows[col+pivot] = rows[col+pivot], rows[col]
-		for i := range rows {
-			if i == col || rows[i][col].Sign() == 0 {
-				continue
-			}
-			f := new(big.Rat).Quo(rows[i][col], rows[col][col])
-			for j := col; j <= width; j++ {
-				rows[i][j].Sub(rows[i][j], new(big.Rat).Mul(f, rows[col][j]))
-			}
-		}
-	}
-	for _, row := range rows[width:] {
-		if row[width].Sign() != 0 {
-			return nil
-		}
-	}
-	var out []term
-	for i, m := range monomials {
-		if v := new(big.Rat).Quo(rows[i][width], rows[i][i]); v.Sign() != 0 {
-			out = append(out, term{m, v})
-		}
-	}
-	return out
-}
-
-// mayFit is a quick test that spares solve most of its work with fractions. If y is independent
-// of the monomials modulo a prime, it is independent of them in fractions too.
-func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
-	const prime = 1<<31 - 1
-	width := len(monomials) + 1
-	rows, numbers := make([][]int64, len(cells)), make([]int64, width*len(cells))
-	for i, c := range cells {
-		if !y[i].Num().IsInt64() || !y[i].Denom().IsInt64() {
-			return true
-		}
-		rows[i] = numbers[i*width:][:0]
-		for _, m := range monomials {
-			v := y[i].Denom().Int64() % prime
-			for range m.l {
-				v = v * int64(c.seqLen%prime) % prime
-			}
-			for range m.b {
-				v = v * int64(c.batch%prime) % prime
-			}
-			rows[i] = append(rows[i], v)
-		}
-		rows[i] = append(rows[i], y[i].Num().Int64()%prime)
-	}
-	for col := range width {
-		at := slices.IndexFunc(rows, func(row []int64) bool { return row[col] != 0 })
-		if at < 0 && col == width-1 {
-			return true
-		}
-		if at < 0 { // the cells do not tell this monomial from those before it
-			continue
-		}
-		pivot := rows[at]
-		rows[at], rows = rows[0], rows[1:]
-		for _, row := range rows {
-			for j := col + 1; j < width; j++ {
-				row[j] = (row[j]*pivot[col] - pivot[j]*row[col]) % prime
-			}
-		}
-	}
-	return false
 }
 
 // subsets calls f with every choice of k of the monomials.

@@ -115,20 +115,30 @@ func (s samples) fitFewTerms(monomials []monomial, mostTerms int) (polynomial, f
 // closely, and the ratio by which they scatter. Of equals it takes the steepest.
 func (s samples) fitMonomial(monomials []monomial) (best polynomial, scatter float64) {
 	scatter = math.Inf(1)
+	var top struct { // the sample that the best monomial passes through
+		monomial
+		cell
+		size *big.Rat
+	}
+
+	ratios := make([]float64, len(s.cells))
 	for _, perRow := range s.rowModes() {
 		y := s.values(perRow)
 		sizes := lists.Map(y, approximate)
-		ratios := make([]float64, len(s.cells))
 		for _, m := range monomials {
 			for i, c := range s.cells {
 				ratios[i] = sizes[i] / m.value(c)
 			}
-			top := slices.Index(ratios, slices.Max(ratios))
-			if spread := ratios[top] / slices.Min(ratios); spread < scatter || spread == scatter && perRow == best.perRow {
-				coef := new(big.Rat).Quo(y[top], m.at(s.cells[top].seqLen, s.cells[top].batch))
-				best, scatter = polynomial{terms: []term{{m, coef}}, perRow: perRow}, spread
+			at := slices.Index(ratios, slices.Max(ratios))
+			if spread := ratios[at] / slices.Min(ratios); spread < scatter || spread == scatter && perRow == best.perRow {
+				top.monomial, top.cell, top.size = m, s.cells[at], y[at]
+				best.perRow, scatter = perRow, spread
 			}
 		}
+	}
+
+	if top.size != nil {
+		best.terms = []term{{top.monomial, new(big.Rat).Quo(top.size, top.at(top.seqLen, top.batch))}}
 	}
 	return best, scatter
 }

@@ -119,13 +119,16 @@ type candidateLoop struct {
 func (f *loopFinder) tryRepeat(r repeat, try func(repeat, [][]int) bool) (places [][]int) {
 	example := f.tensors[f.example]
 	traits := learnTraits(f.tensors, example[r.at:])
+
+	compared := 0
 	for n := fewestAtStart; n <= len(traits); n++ {
 		if traits[n-1].offset < fewestAtStart-1 {
 			continue
 		}
-		if f.narrowPlaces(&places, traits[:n]) && try(r, places) {
+		if f.narrowPlaces(&places, traits[compared:n]) && try(r, places) {
 			return nil
 		}
+		compared = n
 	}
 	return places
 }
