@@ -96,3 +96,23 @@ func TestTheLargestLengthWithUnevenStepsIsNotHeldToTheFormula(t *testing.T) {
 			length, limit, largest.Value, largest.At.Quota, largest.At.Reasons)
 	}
 }
+
+// widenedBetween is a job that takes four times as many tokens at some lengths.
+type widenedBetween proto.Range
+
+func (lengths widenedBetween) Reshape(size facts.Size) (facts.Size, proto.Bytes) {
+	if lengths[0] <= size.SeqLen && size.SeqLen <= lengths[1] {
+		size.SeqLen *= 4
+	}
+	return size, 0
+}
+
+// The long run of the largest length has not come near the spike, so its margin is too small there.
+func TestASpikeWithUnevenStepsKeepsItsOwnMarginInASet(t *testing.T) {
+	t.Parallel()
+	r := &setRig{Rig: reachUpTo(NewToyRig(t, sim.Driver), proto.MaxSeqLen)}
+	r.Toy.Shape = widenedBetween{60, 64}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [56, 64, 72]"})
+
+	r.wantCovered(r.askRange(56, 72, answer.Loop{EmptyCache: true}), singleInputs(60, 64))
+}
