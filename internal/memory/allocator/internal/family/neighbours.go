@@ -56,10 +56,20 @@ func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
 // of aligned kernels: the swept lengths are mostly round and the largest, so their variant can seem to follow the size.
 func listRules(runs []owned) (rules []variantRule) {
 	orders := listOrderRules(runs)
+
+	// Each question about a size tries dozens of divisors, so they share these slices.
+	multiples, others := make([]owned, 0, len(runs)), make([]owned, 0, len(runs))
 	try := func(divisor int, padding jumps.Padding) {
 		sorter := variantRule{divisor: divisor, padding: padding}
-		multiples := sorter.listLike(runs, true)
-		others := sorter.listLike(runs, false)
+		multiples, others = multiples[:0], others[:0]
+		for _, run := range runs {
+			if sorter.isMultiple(run.seqLen) {
+				multiples = append(multiples, run)
+			} else {
+				others = append(others, run)
+			}
+		}
+
 		for _, rule := range orders {
 			rule.divisor = divisor
 			rule.padding = padding
@@ -68,6 +78,7 @@ func listRules(runs []owned) (rules []variantRule) {
 			}
 		}
 	}
+
 	try(1, jumps.Padding{})
 	if len(rules) > 0 {
 		if mayFollowAlignment(runs) {
@@ -191,7 +202,7 @@ func (r variantRule) separates(runs []owned) bool {
 		variant   *piece
 		low, high float64
 	}
-	var extents []extent
+	extents := make([]extent, 0, 16) // enough for most jobs, and then on the stack
 	for _, run := range runs {
 		value := r.rank(run.cell)
 		i := slices.IndexFunc(extents, func(e extent) bool { return e.variant == run.variant })
