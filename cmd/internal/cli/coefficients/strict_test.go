@@ -18,7 +18,8 @@ import (
 )
 
 func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
-	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
+	formula, note := []proto.Coefficients{{Target: proto.TargetCap}}, []string{"it has been withdrawn"}
+	peaks := api.CoefficientList{Coefficients: []proto.Coefficients{{Target: "allocated"}}}
 	tooLow := api.CoefficientList{
 		Coefficients: formula, Reasons: warning.List{warning.New(warning.TooLow, "take revision 3")}.Reasons(),
 	}
@@ -41,6 +42,8 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 		"note without a pin": {[]string{"--strict"}, noted, false},
 		"old":                {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Position: old}, true},
 		"no formula":         {[]string{"--strict"}, api.CoefficientList{}, true},
+		"only peaks":         {[]string{"--strict"}, peaks, true},
+		"a peak on request":  {[]string{"--strict", "--target=allocated"}, peaks, false},
 		"not strict":         {[]string{"--revision=2"}, withdrawn, false},
 	} {
 		var read reading
@@ -66,7 +69,8 @@ func TestStrictAcceptsOnlyCheckedFormulas(t *testing.T) {
 		warning.Remark: true, warning.Missed: false, warning.Untested: false,
 	} {
 		reasons := warning.List{warning.New(code, "a reason")}.Reasons()
-		err := read.checkStrictly(api.CoefficientList{Coefficients: make([]proto.Coefficients, 1), Reasons: reasons})
+		formula := []proto.Coefficients{{Target: proto.TargetCap}}
+		err := read.checkStrictly(api.CoefficientList{Coefficients: formula, Reasons: reasons})
 		if (err == nil) != isTaken {
 			t.Errorf("%s: got error %v", code, err)
 		}

@@ -3,6 +3,7 @@ package coefficients
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
@@ -11,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/answers/wording"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // mostRangesNamed is how many of a group's ranges of sizes a line names.
@@ -24,7 +26,8 @@ func (a *app) explainRefusal(err error, read *reading) error {
 	return a.Explain(err)
 }
 
-// checkStrictly fails under --strict if the answer is empty, or if something that matches cannot be trusted.
+// checkStrictly fails under --strict if the answer lacks what was asked for, or if something that matches cannot be
+// trusted. Without --target that is a cap or a reserve: the fits of the peaks may cover sizes that those do not.
 func (r *reading) checkStrictly(answer api.CoefficientList) error {
 	if !r.strict {
 		return nil
@@ -33,11 +36,15 @@ func (r *reading) checkStrictly(answer api.CoefficientList) error {
 	for _, piece := range answer.LeftOut {
 		warnings = warnings.With(warning.FromReasons(piece.Reasons)...)
 	}
+
+	hasLimit := slices.ContainsFunc(answer.Coefficients, proto.Coefficients.IsLimit)
 	switch reasons := warnings.Strict().Messages(); {
 	case len(answer.Coefficients) == 0:
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("no formula matches")}
 	case len(reasons) > 0:
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("not trusted: " + cli.OneLine(reasons[0]))}
+	case !hasLimit && *r.filter["target"] == "":
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("no cap or reserve matches, only fits of peaks")}
 	}
 	return nil
 }
