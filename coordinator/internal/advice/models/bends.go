@@ -43,11 +43,21 @@ func (s *Set) ListBentRuns() []facts.Size {
 }
 
 func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
+	return s.findBendsOf(s.findPeakWithoutLeaps, found, wasSearched)
+}
+
+// hasBendsWithoutModel reports whether the runs bend as they were recorded. It asks nothing of the memory model, so
+// the verdict on that may depend on it.
+func (s *Set) hasBendsWithoutModel() bool {
+	return !s.findBendsOf(tensorsOf, jumps.Map{}, false).IsZero()
+}
+
+func (s *Set) findBendsOf(peakOf func(*facts.Fact) proto.Bytes, found jumps.Map, wasSearched bool) jumps.Bends {
 	if s.traits().ExactModel {
 		return jumps.Bends{}
 	}
 	runs := lists.Map(s.recorded(), func(f *facts.Fact) jumps.Run {
-		return jumps.Run{Size: f.Size, Peak: int64(s.findPeakWithoutLeaps(f)), Noise: int64(s.known.Noise())}
+		return jumps.Run{Size: f.Size, Peak: int64(peakOf(f)), Noise: int64(s.known.Noise())}
 	})
 	return jumps.FindBends(runs, found, wasSearched)
 }

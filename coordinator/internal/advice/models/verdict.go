@@ -204,6 +204,10 @@ func (s *Set) findIfOutdone() bool {
 	if !s.verdict().isTooHigh || !s.jumps().IsZero() || !s.growsSteadily() {
 		return false
 	}
+	if s.hasBendsWithoutModel() { // a size would then get no estimate, but what the next larger run needed
+		return false
+	}
+
 	tested := 0
 	lost := 0
 	for _, f := range s.checks() {

@@ -40,3 +40,30 @@ func TestCheckRunsJudgeAModelThatIsTooHigh(t *testing.T) {
 		}
 	}
 }
+
+// Between runs that rise in steps, an estimate is all that the next larger run needed. That is no better than a model.
+func TestAModelThatIsTooHighIsKeptWhereTheRunsRiseInSteps(t *testing.T) {
+	withStepAfter128 := func(length int) recordEdit {
+		tensors := 300 + length
+		if length > 128 {
+			tensors += 150
+		}
+		return lastRun(func(run *registry.Run) { run.Meters.PeakAllocated = new(bytesOf(tensors)) })
+	}
+
+	records := []*registry.Record{
+		cell(64, 1, recorded(700), withStepAfter128(64), certified(380)),
+		cell(256, 1, recorded(700), withStepAfter128(256), certified(812)),
+	}
+	for _, length := range []int{96, 128, 160, 192, 224, 240} {
+		toy, _ := withModels(fleetOf(records[:2]...)).Answer(job(length, 1))
+		need := int(toy.Boundary / mib)
+		records = append(records, cell(length, 1, recorded(700), withStepAfter128(length), predicted(need),
+			settled(proto.CellPredicted, need), checked(1, need*190/100)))
+	}
+
+	r, err := withModels(fleetOf(records...)).Answer(job(200, 1))
+	if err != nil || r.Basis != answer.BasisProgram {
+		t.Errorf("the basis is %s, with the margins %v and the error %v", r.Basis, r.Margins, err)
+	}
+}
