@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/memory/jumps"
 )
 
@@ -130,18 +131,13 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 // such buffers once they use every multiprocessor, and embeddings once there are more tokens than words.
 func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
 	limit := slices.Max(s.sizes)
+	below := s.keep(func(_ cell, size int64) bool { return size < limit })
+	if len(countEqual(below.sizes)) < 3 { // two samples must confirm the formula
+		return polynomial{}, false
+	}
+
 	for _, pad := range listPaddings() {
-		var below samples
-		for i, c := range s.cells {
-			if s.sizes[i] < limit {
-				below.cells = append(below.cells, pad.apply(c))
-				below.sizes = append(below.sizes, s.sizes[i])
-			}
-		}
-		if len(countEqual(below.sizes)) < 3 { // two samples must confirm the formula
-			break
-		}
-		p, scatter := below.fitMonomial(monomials)
+		p, scatter := samples{lists.Map(below.cells, pad.apply), below.sizes}.fitMonomial(monomials)
 		p.padding = pad
 		p.limit = limit
 		if scatter < exactScatter && s.follow(&p) && !pad.mayBeOfEachInput(s.cells) {
@@ -225,16 +221,17 @@ func chooseOrder(s samples) *irregular {
 func putInOrder(s samples, m monomial) (r *irregular, fall float64) {
 	r = &irregular{samples: s, order: m, scatter: 1}
 	inner := map[float64]bool{}
-	var others samples
+	ranks := lists.Map(s.cells, m.value)
+	others := samples{make([]cell, 0, len(ranks)), make([]int64, 0, len(ranks))}
 	for i, a := range s.cells {
 		others.cells = others.cells[:0]
 		others.sizes = others.sizes[:0]
 		for j, b := range s.cells {
-			if s.sizes[i] > s.sizes[j] && m.value(a) <= m.value(b) {
+			if s.sizes[i] > s.sizes[j] && ranks[i] <= ranks[j] {
 				fall += float64(s.sizes[i] - s.sizes[j])
 				r.largestFall = max(r.largestFall, s.sizes[i]-s.sizes[j])
 			}
-			if m.value(a) == m.value(b) {
+			if ranks[i] == ranks[j] {
 				r.scatter = max(r.scatter, float64(s.sizes[i])/float64(s.sizes[j]))
 			} else {
 				others.cells = append(others.cells, b)
@@ -243,7 +240,7 @@ func putInOrder(s samples, m monomial) (r *irregular, fall float64) {
 		}
 		if low, high, line := others.interpolate(m, a); low > 0 && high > 0 {
 			r.scatter = max(r.scatter, line/float64(s.sizes[i]), float64(s.sizes[i])/line)
-			inner[m.value(a)] = true
+			inner[ranks[i]] = true
 		}
 	}
 	if len(inner) < 2 { // too few to tell

@@ -56,13 +56,29 @@ func (p *polynomial) leading() (top monomial) {
 // values returns the sizes; with perRow, as they would be if every last chunk were full.
 func (s samples) values(perRow bool) []*big.Rat {
 	out := make([]*big.Rat, len(s.sizes))
-	for i, c := range s.cells {
-		out[i] = new(big.Rat).SetInt64(s.sizes[i])
-		if perRow {
-			out[i].Mul(out[i], big.NewRat(int64(c.chunk), int64(c.lastRows())))
-		}
+	for i := range out {
+		out[i] = s.value(i, perRow)
 	}
 	return out
+}
+
+func (s samples) value(i int, perRow bool) *big.Rat {
+	size := new(big.Rat).SetInt64(s.sizes[i])
+	if c := s.cells[i]; perRow {
+		size.Mul(size, big.NewRat(int64(c.chunk), int64(c.lastRows())))
+	}
+	return size
+}
+
+// approximate is values with the nearest floats. Most sizes are whole, which is far quicker.
+func (s samples) approximate(perRow bool) []float64 {
+	if !perRow {
+		return lists.Map(s.sizes, func(size int64) float64 { return float64(size) })
+	}
+	return lists.Map(s.values(perRow), func(size *big.Rat) float64 {
+		nearest, _ := size.Float64()
+		return nearest
+	})
 }
 
 // rowModes lists the values of polynomial.perRow that the samples can tell apart.
@@ -115,41 +131,30 @@ func (s samples) fitFewTerms(monomials []monomial, mostTerms int) (polynomial, f
 // closely, and the ratio by which they scatter. Of equals it takes the steepest.
 func (s samples) fitMonomial(monomials []monomial) (best polynomial, scatter float64) {
 	scatter = math.Inf(1)
-	var top struct { // the sample that the best monomial passes through
-		monomial
-		cell
-		size *big.Rat
-	}
+	var chosen monomial
+	top := -1 // the sample that its multiple passes through
 
 	ratios := make([]float64, len(s.cells))
 	for _, perRow := range s.rowModes() {
-		y := s.values(perRow)
-		sizes := lists.Map(y, approximate)
+		sizes := s.approximate(perRow)
 		for _, m := range monomials {
 			for i, c := range s.cells {
 				ratios[i] = sizes[i] / m.value(c)
 			}
-			at := slices.Index(ratios, slices.Max(ratios))
-			if spread := ratios[at] / slices.Min(ratios); spread < scatter || spread == scatter && perRow == best.perRow {
-				top.monomial, top.cell, top.size = m, s.cells[at], y[at]
+			highest := slices.Max(ratios)
+			spread := highest / slices.Min(ratios)
+			if spread < scatter || spread == scatter && perRow == best.perRow {
+				chosen, top = m, slices.Index(ratios, highest)
 				best.perRow, scatter = perRow, spread
 			}
 		}
 	}
 
-	if top.size != nil {
-		best.terms = []term{{top.monomial, new(big.Rat).Quo(top.size, top.at(top.seqLen, top.batch))}}
+	if top >= 0 {
+		size, c := s.value(top, best.perRow), s.cells[top]
+		best.terms = []term{{chosen, size.Quo(size, chosen.at(c.seqLen, c.batch))}}
 	}
 	return best, scatter
-}
-
-// approximate returns the nearest float. Most sizes are whole, which is far quicker.
-func approximate(size *big.Rat) float64 {
-	if size.IsInt() && size.Num().IsInt64() {
-		return float64(size.Num().Int64())
-	}
-	nearest, _ := size.Float64()
-	return nearest
 }
 
 // fitTerms finds a growing polynomial of n terms through all samples. Any n terms

@@ -22,7 +22,7 @@ func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
 
 	// A determinant can be a multiple of the prime by chance. That loses a formula, but never gives a wrong one.
 	pivots, isConsistent := eliminateModulo(monomials, cells, y)
-	if !isConsistent || len(pivots) < len(monomials) {
+	if !isConsistent || slices.Contains(pivots, noPivot) {
 		return nil
 	}
 
@@ -41,40 +41,48 @@ func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
 	return isConsistent
 }
 
-// eliminateModulo runs a Gaussian elimination modulo the prime. For each monomial that the cells tell from those before
-// it, it returns the index of the cell that was its pivot. isConsistent says that the monomials give y at all cells.
+// noPivot stands for a monomial that the cells do not tell from those before it.
+const noPivot = -1
+
+// eliminateModulo runs a Gaussian elimination modulo the prime, and returns the index of the cell that is the pivot of
+// each monomial. It takes one cell after the other, so that it can stop at the first one whose y does not fit.
 func eliminateModulo(monomials []monomial, cells []cell, y []*big.Rat) (pivots []int, isConsistent bool) {
 	width := len(monomials) + 1
-	residues := make([]int64, width*len(cells))
-	rowOf := func(cell int) []int64 { return residues[cell*width : (cell+1)*width] }
+	pivots = slices.Repeat([]int{noPivot}, len(monomials))
 
-	order := make([]int, len(cells))
+	// There is a row for each pivot, and then one for the cell at hand.
+	residues := make([]int64, width*width)
+	rowAt := func(i int) []int64 { return residues[i*width : (i+1)*width] }
+	row := rowAt(len(monomials))
+
 	for i, c := range cells {
-		order[i] = i
-		fillResidues(rowOf(i), monomials, c, y[i])
-	}
+		fillResidues(row, monomials, c, y[i])
 
-	// The pivots gather at the start of the order.
-	rank := 0
-	for col := range monomials {
-		at := slices.IndexFunc(order[rank:], func(i int) bool { return rowOf(i)[col] != 0 })
-		if at < 0 {
-			continue
+		col := 0
+		for ; col < len(monomials) && (row[col] == 0 || pivots[col] != noPivot); col++ {
+			clearColumn(row, rowAt(col), col)
 		}
-		order[rank], order[rank+at] = order[rank+at], order[rank]
-		pivot := rowOf(order[rank])
-		rank++
 
-		for _, i := range order[rank:] {
-			row := rowOf(i)
-			for j := col + 1; j < width; j++ {
-				row[j] = (row[j]*pivot[col] - pivot[j]*row[col]) % prime
-			}
+		switch {
+		case col < len(monomials):
+			pivots[col] = i
+			copy(rowAt(col), row)
+		case row[col] != 0:
+			return nil, false
 		}
 	}
+	return pivots, true
+}
 
-	hasRemainder := func(i int) bool { return rowOf(i)[width-1] != 0 }
-	return order[:rank], !slices.ContainsFunc(order[rank:], hasRemainder)
+// clearColumn takes a multiple of a pivot from a row, so that a column of it becomes zero. It changes only the later
+// columns, since the others are not read again.
+func clearColumn(row, pivot []int64, col int) {
+	if row[col] == 0 {
+		return
+	}
+	for j := col + 1; j < len(row); j++ {
+		row[j] = (row[j]*pivot[col] - pivot[j]*row[col]) % prime
+	}
 }
 
 // fillResidues writes the equation of one cell, multiplied by the denominator of y.
