@@ -62,7 +62,7 @@ func (s *Set) listCeilings() []Ceiling {
 				ceiling.need = max(ceiling.need, s.allocatorNeedAtMost(smaller))
 			}
 		}
-		if ceiling.need > s.capOfCeiling(own) {
+		if ceiling.need > own && ceiling.need > s.capOfCeiling(own) { // the first test is far quicker
 			return nil
 		}
 		ceilings = append(ceilings, ceiling)
