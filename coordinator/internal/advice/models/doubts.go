@@ -29,7 +29,7 @@ func (s *Set) JudgeDoubts(p Prediction, r Request, bound Bound, e sizing.Evidenc
 // recordings on both sides of a guess.
 func (s *Set) findDoubts(p Prediction, r Request) sizing.Evidence {
 	e := sizing.Evidence{Boundary: p.Boundary.Boundary, Kind: sizing.Predicted}
-	guesses, err := p.model.findGuesses(r.Size)
+	guesses, err := s.findGuesses(p.model, r.Size)
 	switch {
 	case s.modelBends().needAllowance: // it takes the place of the bound
 		return s.describeAs(sizing.Sparse, e.Boundary)
@@ -49,11 +49,11 @@ func (s *Set) AllowForWorkspaces(size facts.Size, boundary proto.Bytes) proto.By
 	if s.traits().ExactModel {
 		return 0
 	}
-	family := s.FindFamily(size)
-	if family == nil {
+	guesses, hasModel := s.findTrustedGuesses(size)
+	if !hasModel {
 		return 0
 	}
-	return s.allowForDoubt(family.GuessesAt(size.SeqLen, size.Batch).WorkspaceDoubt, sizing.Sparse, boundary)
+	return s.allowForDoubt(guesses.WorkspaceDoubt, sizing.Sparse, boundary)
 }
 
 func (s *Set) allowForDoubt(doubt int64, most sizing.Kind, boundary proto.Bytes) proto.Bytes {
@@ -89,14 +89,14 @@ func (s *Set) FindWidestGuess(batch int) (widest proto.Range) {
 // isWidelyGuessed reports whether a size gets much more than its prediction: for guessed tensors, or because it lies
 // between runs that the memory model does not explain.
 func (s *Set) isWidelyGuessed(size facts.Size) bool {
-	family := s.FindFamily(size)
-	if family == nil {
+	guesses, hasModel := s.findTrustedGuesses(size)
+	if !hasModel {
 		return false
 	}
 	if s.modelBends().InLength {
 		return true
 	}
-	doubt := family.GuessesAt(size.SeqLen, size.Batch).WideDoubt
+	doubt := guesses.WideDoubt
 	if doubt == 0 {
 		return false
 	}

@@ -41,6 +41,8 @@ type Cache struct {
 	verdicts cache.Cache[trustKey, bool]
 	leaps    cache.Cache[proto.Digest, allocator.Leaps]
 	longRuns cache.Cache[longRunKey, memorymodel.LongRun]
+	guesses  cache.Cache[inspectionKey, allocator.Guesses]
+	growths  cache.Cache[inspectionKey, modelGrowth]
 	// largestTensors has the largest temporary one of each recording.
 	largestTensors cache.Cache[proto.Digest, proto.Bytes]
 	// builtInReplays serves those who have no library.

@@ -278,7 +278,7 @@ func (s *Set) findGrowth() Growth {
 // growthOfModel returns what the first trusted memory model says at a size, or else what is known without one.
 func (s *Set) growthOfModel(size memorymodel.Size, without Growth) Growth {
 	for _, m := range s.Load() {
-		fixed, power, err := m.Growth(size)
+		growth, err := s.inspectGrowth(m, size)
 		if err != nil {
 			continue
 		}
@@ -291,7 +291,7 @@ func (s *Set) growthOfModel(size memorymodel.Size, without Growth) Growth {
 			}
 			return max(m.Events(size, skip), m.Events(unrecorded, skip))
 		}
-		return Growth{Fixed: cmp.Or(fixed, without.Fixed), MaxPower: power, Events: events}
+		return Growth{Fixed: cmp.Or(growth.fixed, without.Fixed), MaxPower: growth.power, Events: events}
 	}
 	return without
 }

@@ -130,7 +130,7 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 		return kind, false
 	}
 	v := s.verdict()
-	guesses, err := p.model.findGuesses(r.Size)
+	guesses, err := s.findGuesses(p.model, r.Size)
 	guessed := kindOfGuesses(guesses, p.Boundary.Boundary)
 	if err != nil {
 		guessed = sizing.Approximate
@@ -156,18 +156,6 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 func (s *Set) hasProvedExact() bool {
 	foresight := s.foresight()
 	return foresight.Boundaries || (foresight.MostBoundaries && !slices.ContainsFunc(s.checks(), hasMissed))
-}
-
-// findGuesses returns what a model leaves open at a size.
-func (c candidate) findGuesses(size facts.Size) (allocator.Guesses, error) {
-	if c.Load == nil {
-		return allocator.Guesses{}, nil
-	}
-	family, err := c.Load()
-	if err != nil {
-		return allocator.Guesses{}, err
-	}
-	return family.GuessesAt(size.SeqLen, size.Batch), nil
 }
 
 // kindOfGuesses returns the kind of evidence that the guesses of a model of epochs leave, or sizing.Measured if they
