@@ -62,7 +62,7 @@ func (s *Set) listCeilings() []Ceiling {
 				ceiling.need = max(ceiling.need, s.allocatorNeedAtMost(smaller))
 			}
 		}
-		if ceiling.need > own && ceiling.need > s.capOfCeiling(own) { // the first test is far quicker
+		if s.exceedsCapOf(ceiling.need, own) {
 			return nil
 		}
 		ceilings = append(ceilings, ceiling)
@@ -74,6 +74,12 @@ func (s *Set) listCeilings() []Ceiling {
 // capOfCeiling returns the cap that follows from a ceiling's need.
 func (s *Set) capOfCeiling(need proto.Bytes) proto.Bytes {
 	return sizing.Size(s.describeAs(sizing.Sparse, need), cards.Card{}).Quota + s.known.Noise()
+}
+
+// exceedsCapOf reports whether one need lies above the cap that follows from another. It spares most runs the work of
+// finding that cap.
+func (s *Set) exceedsCapOf(need, other proto.Bytes) bool {
+	return need > other && need > s.capOfCeiling(other)
 }
 
 // findCeiling returns the lowest of some ceilings that holds for a size. None does in the gap of a jump, where the need
