@@ -21,7 +21,7 @@ const (
 	// largeWait is how long a large request waits for its lane before it is refused.
 	largeWait = 5 * time.Second
 	// smallWait is the same for a small one. Small work is slow only on a busy machine, where asking again would not
-	// help, so it outlasts the replay that is ahead of it.
+	// help, so it outlasts one replay of an open run.
 	smallWait = 2 * replayWithin
 )
 

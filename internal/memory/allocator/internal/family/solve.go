@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
-// A model tries millions of choices of monomials, and nearly all of them fail. So each is first solved modulo a prime,
+// A model tries very many choices of monomials, and nearly all of them fail. So each is first solved modulo a prime,
 // which needs no fractions. Only a choice that passes is then solved exactly.
 
 // prime is small enough for the product of two residues to fit into an int64.
