@@ -103,6 +103,10 @@ limits: {max_cells: 100000}
 func (w *world) pollQuota(ctx context.Context, server string) {
 	client := w.client(server)
 	question := url.Values{"seq_len": {"128"}, "driver": {RecordedDriver}, "origin": {"simulated"}}
+
+	// A follower may not yet have applied the end of the small sweep, so the first question is a consistent read.
+	question.Set("consistent", "true")
+
 	var slowest time.Duration
 	answers := 0
 	for ; ctx.Err() == nil; pause(ctx, 200*time.Millisecond) {
@@ -112,9 +116,10 @@ func (w *world) pollQuota(ctx context.Context, server string) {
 			break
 		}
 		if err != nil || !answer.Trusted {
-			w.t.Errorf("%s gives no trusted answer: %v", server, err)
+			w.t.Errorf("%s gives no trusted answer, after %d: %v", server, answers, err)
 			return
 		}
+		question.Del("consistent")
 		answers++
 		slowest = max(slowest, time.Since(began))
 	}
