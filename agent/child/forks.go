@@ -52,7 +52,7 @@ func (p *Prober) findStart(task proto.Task) (start *forking.Start, freshBecause 
 	cell := task.Cell
 	_, isCommand := cell.Workload.Command()
 	// Outside a sandbox, a function is forked from the runner itself.
-	isServed := isCommand || (cell.Workload.IsFunction() && p.cfg.Sandbox != nil)
+	isServed := isCommand || (cell.Workload.IsFunction() && p.isSandboxed(cell.Workload))
 	// A spot check looks for changes that no file shows.
 	if !isServed || task.SpotCheck || p.imported.Load() == nil {
 		return nil, ""
@@ -104,7 +104,7 @@ func (r *taskRuns) giveUpFork(task proto.Task, err error) {
 
 // addEnds gives the group the ends that a task lacks, from other agents or else from recordings of its own.
 func (r *taskRuns) addEnds(ctx context.Context, task proto.Task) error {
-	lacking := r.group.ListExtraRecordings(task, r.prober.cfg.Sandbox != nil)
+	lacking := r.group.ListExtraRecordings(task, r.prober.isSandboxed(task.Cell.Workload))
 	if own := r.group.FindOwn(); own != nil && task.IsShared && len(lacking) > 0 {
 		var err error
 		if lacking, err = r.adoptEnds(ctx, own, lacking); err != nil {

@@ -39,6 +39,11 @@ func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error)
 	defer p.release()
 	p.takeUpJobs()
 	p.forgetIfEdited(task.Cell.Workload)
+	if err := p.ensureSandbox(task.Cell.Workload); err != nil { // the agent's other jobs can still run
+		refusal := proto.Evidence{Exception: "Unsupported", Message: err.Error(), Phase: "start"}
+		return observed{Observation: probe.Observation{Evidence: refusal}}, nil
+	}
+
 	runsBefore := p.runs
 	seen, err := p.runForkedOrFresh(ctx, task)
 	seen.Evidence.Runs = p.runs - runsBefore
@@ -55,8 +60,8 @@ func (p *Prober) runOnce(ctx context.Context, task proto.Task, plan *forking.Pla
 	} else if seen, err = p.run(ctx, task, nil, plan); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
 		cutAtRefusal(&seen.Observation)
 	}
-	if p.cfg.Sandbox != nil && task.Cell.Workload.IsUsersOwn() {
-		blameSandbox(&seen.Evidence, seen.refusesAbsolutePaths)
+	if p.isSandboxed(task.Cell.Workload) {
+		p.cfg.Sandbox.blame(&seen.Evidence, seen.refusesAbsolutePaths)
 	}
 	if seen.mayIncludeOthers() {
 		addMissingContext(&seen.Evidence.Meters, proto.Bytes(p.knownContext.Load()))

@@ -34,6 +34,20 @@ type Sandbox struct {
 	Shared []string
 	// MayBeUnused says that the agent has no such jobs yet, so it may start on a machine that allows no sandbox.
 	MayBeUnused bool
+	// IsOnRealGPU says that jobs compute true values. They then keep the network, and only a command with arguments for
+	// a sweep gets a sandbox, so that its shortened runs do not replace the real job's results. Any other command is the
+	// real job, and runs as its user would run it.
+	IsOnRealGPU bool
+}
+
+func (p *Prober) isSandboxed(w proto.Workload) bool {
+	if p.cfg.Sandbox == nil {
+		return false
+	}
+	if p.cfg.Sandbox.IsOnRealGPU {
+		return w.HasSweepArguments()
+	}
+	return w.IsUsersOwn()
 }
 
 // ServeLeftovers is the whole of a hidden subcommand, which tells from inside a sandbox what a run has left there.
@@ -47,7 +61,11 @@ func (p *Prober) sandboxPrefix() string {
 }
 
 func (p *Prober) newSandbox() (*sandbox.Kept, error) {
-	kept, err := sandbox.Keep(p.sandboxPrefix())
+	kept, err := sandbox.Keep(p.sandboxPrefix(), p.cfg.Sandbox.IsOnRealGPU)
+	if err != nil && p.cfg.Sandbox.IsOnRealGPU {
+		return nil, fmt.Errorf("a job that is shortened for a sweep needs a sandbox, but %w. "+
+			"An agent with --no-sandbox runs it anyway, and it may overwrite your checkpoints", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("jobs on a virtual GPU compute rubbish, so they need a sandbox, but %w. "+
 			"With --no-sandbox they run anyway, and may overwrite your checkpoints and upload false results", err)
@@ -65,6 +83,17 @@ func (p *Prober) checkSandbox() error {
 		return err
 	}
 	return kept.Close()
+}
+
+// ensureSandbox gives a job its sandbox, if it needs one and has none yet.
+func (p *Prober) ensureSandbox(w proto.Workload) (err error) {
+	if !p.isSandboxed(w) {
+		return nil
+	}
+	if known := p.memoryOf(w); known.sandbox == nil {
+		known.sandbox, err = p.newSandbox()
+	}
+	return err
 }
 
 // removeAbandonedSandboxes removes those of an agent that was killed.
@@ -90,7 +119,7 @@ type sandboxedRun struct {
 // enterSandbox prepares the sandbox for a run that needs one, and finds the warm interpreter that has a plan.
 func (p *Prober) enterSandbox(ctx context.Context, r *run, plan *forking.Plan) error {
 	workload := r.task.Cell.Workload
-	if p.cfg.Sandbox == nil || !workload.IsUsersOwn() {
+	if !p.isSandboxed(workload) {
 		r.warm = p.takeWarm(workload.Name, plan, nil)
 		return nil
 	}
@@ -106,13 +135,11 @@ func (p *Prober) enterSandbox(ctx context.Context, r *run, plan *forking.Plan) e
 // layOutSandbox must come before the run's journal begins, or the layout would look like the run's own work.
 func (p *Prober) layOutSandbox(ctx context.Context, r *run, plan *forking.Plan) error {
 	cell, command := r.task.Cell, r.command
-	known := p.memoryOf(cell.Workload)
-	var err error
-	if known.sandbox == nil {
-		if known.sandbox, err = p.newSandbox(); err != nil {
-			return err
-		}
+	err := p.ensureSandbox(cell.Workload)
+	if err != nil {
+		return err
 	}
+	known := p.memoryOf(cell.Workload)
 	box := &sandboxedRun{kept: known.sandbox, env: runnerEnv(p.cfg.Environ, p.cfg.Extra)}
 	for name, value := range cell.Env {
 		box.env = append(box.env, name+"="+value)
@@ -122,7 +149,7 @@ func (p *Prober) layOutSandbox(ctx context.Context, r *run, plan *forking.Plan) 
 		box.dir = command.Dir
 		arguments = command.Args[1:]
 	}
-	box.Run, err = known.sandbox.Begin(p.listSharedFolders(), arguments)
+	box.Run, err = known.sandbox.Begin(box.dir, p.listSharedFolders(), arguments)
 	if err != nil {
 		return fmt.Errorf("prepare the job's sandbox: %w", err)
 	}
@@ -226,8 +253,8 @@ var (
 		`HF_HUB_OFFLINE|outgoing traffic has been disabled`)
 )
 
-// blameSandbox puts what to do in front of the error of a run that its sandbox has probably ended.
-func blameSandbox(e *proto.Evidence, refusesAbsolutePaths bool) {
+// blame puts what to do in front of the error of a run that its sandbox has probably ended.
+func (s *Sandbox) blame(e *proto.Evidence, refusesAbsolutePaths bool) {
 	lines := strings.Split(strings.TrimSpace(e.StderrTail), "\n")
 	failure := cmp.Or(e.Message, lines[len(lines)-1])
 	switch {
@@ -237,7 +264,7 @@ func blameSandbox(e *proto.Evidence, refusesAbsolutePaths bool) {
 			"so make it relative or an argument, or use --no-sandbox: " + failure
 	case refusedWrite().MatchString(failure):
 		e.Message = "the sandbox refused a write, so name that folder in the command, or use --no-sandbox: " + failure
-	case refusedCall().MatchString(failure):
+	case !s.IsOnRealGPU && refusedCall().MatchString(failure):
 		e.Message = "the sandbox has no network, so download first, or use --no-sandbox: " + failure
 	}
 }

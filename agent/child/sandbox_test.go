@@ -70,6 +70,43 @@ func TestASandboxedJobResumesWithoutTouchingARealFile(t *testing.T) {
 	}
 }
 
+func onARealGPU(cfg *Config) {
+	inSandbox(cfg)
+	cfg.Sandbox.IsOnRealGPU = true
+	cfg.Sandbox.MayBeUnused = true
+}
+
+const savingScript = `echo "$@" >model.pt; cat model.pt >&2`
+
+func TestOnARealGPUOnlyTheRealJobWritesItsResults(t *testing.T) {
+	for name, c := range map[string]struct {
+		arguments   []string
+		said, saved string
+	}{
+		"shortened": {[]string{"sh", "--steps", "900", "sweep:", "--steps", "5"}, "--steps 5\n", "real"},
+		"whole":     {[]string{"sh", "--steps", "900"}, "--steps 900\n", "--steps 900\n"},
+	} {
+		job := newShellJob(t, savingScript, onARealGPU, c.arguments...)
+		job.write(t, "model.pt", "real")
+
+		said := job.mustRun(t).Evidence.StderrTail
+		if saved := job.read("model.pt"); said != c.said || saved != c.saved {
+			t.Errorf("the %s job says %q, and its checkpoint holds %q", name, said, saved)
+		}
+	}
+}
+
+func TestAShortenedJobDoesNotRunWithoutItsSandbox(t *testing.T) {
+	job := newShellJob(t, savingScript, onARealGPU, "sh", "sweep:", "--steps", "5")
+	job.write(t, "model.pt", "real")
+	t.Setenv("TMPDIR", filepath.Join(job.folder, "missing"))
+
+	e := job.mustRun(t).Evidence
+	if e.Exception != "Unsupported" || !strings.Contains(e.Message, "--no-sandbox") || job.read("model.pt") != "real" {
+		t.Errorf("the run ends with %s %q, and its checkpoint holds %q", e.Exception, e.Message, job.read("model.pt"))
+	}
+}
+
 func TestASandboxedJobMovesNoRealInputIntoScratch(t *testing.T) {
 	job := newShellJob(t, "mv inbox/one {scratch} && rm -r {scratch} && mkdir {scratch} && echo moved >&2", inSandbox)
 	job.write(t, "inbox/one", "real")
@@ -124,7 +161,7 @@ func TestARunSaysThatItsSandboxHasEndedIt(t *testing.T) {
 		"a warning: Read-only file system\nout of memory":       "",
 	} {
 		e := proto.Evidence{StderrTail: said + "\n"}
-		if blameSandbox(&e, false); !strings.HasPrefix(e.Message, want) || (want == "") != (e.Message == "") {
+		if new(Sandbox).blame(&e, false); !strings.HasPrefix(e.Message, want) || (want == "") != (e.Message == "") {
 			t.Errorf("%q gives %q", said, e.Message)
 		}
 	}

@@ -60,7 +60,7 @@ func (p *Prober) runWithScratch(cell proto.Cell, words proto.Command, run runWor
 	if first.folder == "" {
 		return first.observed, first.err
 	}
-	if p.cfg.Sandbox != nil { // the job can have moved only its own view of a file
+	if p.isSandboxed(job) { // the job can have moved only its own view of a file
 		p.warnOfScratch(first.folder.RemoveAll())
 		return first.observed, first.err
 	}

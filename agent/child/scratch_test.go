@@ -19,9 +19,9 @@ type shellJob struct {
 	task   proto.Task
 }
 
-func newShellJob(t *testing.T, script string, change func(*Config)) shellJob {
+func newShellJob(t *testing.T, script string, change func(*Config), arguments ...string) shellJob {
 	job := shellJob{folder: t.TempDir(), task: taskOf("job")}
-	words := proto.Command{"sh", "-c", script}
+	words := append(proto.Command{"sh", "-c", script}, arguments...)
 	job.task.Cell.Workload = job.task.Cell.Workload.WithCommand(words.String())
 	job.Prober = newTestProber(t, "", func(cfg *Config) {
 		cfg.Meter = emptyCard{}

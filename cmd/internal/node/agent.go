@@ -38,7 +38,7 @@ type AgentOptions struct {
 	AllCards bool
 	// Virtual is the model of a virtual card; zero for a real one.
 	Virtual virtualgpu.Card
-	// NoSandbox lets the jobs on a virtual card write the real files.
+	// NoSandbox lets all jobs write the real files.
 	NoSandbox bool
 
 	// A simulated card:
@@ -269,6 +269,11 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 	cfg.Extra = []string{"CUDA_VISIBLE_DEVICES=" + id.UUID, "OOMFLEET_CARD=" + id.UUID, "OOMFLEET_WORKLOADS=" + f.PythonPath}
 	if f.PythonPath != "" {
 		cfg.Extra = append(cfg.Extra, "PYTHONPATH="+f.PythonPath)
+	}
+	if !f.NoSandbox {
+		useSandbox(&cfg)
+		cfg.Sandbox.IsOnRealGPU = true
+		cfg.Sandbox.MayBeUnused = true
 	}
 	return cfg, card.Close, nil
 }

@@ -43,7 +43,7 @@ func agentCommands(fleet *config.Fleet, f AgentOptions) (map[string]child.Comman
 
 	// What a job saves on a virtual GPU is rubbish. So without a sandbox, none of a shared configuration may run there.
 	configured := fleet.Commands
-	if f.NoSandbox && !f.Child {
+	if f.Virtual.Name != "" && f.NoSandbox && !f.Child {
 		configured = nil
 	}
 	flagged, err := ParseCommands(f.Commands)

@@ -63,7 +63,7 @@ func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remo
 }
 
 // NoSandboxUsage is the help of --no-sandbox, which `dev` hands on to its agents.
-const NoSandboxUsage = "let jobs on a virtual GPU write your real files and use the network; what they save is rubbish"
+const NoSandboxUsage = "let a sweep's runs overwrite your real files, and use the network on a virtual GPU"
 
 // useSandbox has commands and workload functions run in a sandbox, in which only the shared folders are real.
 func useSandbox(cfg *child.Config, shared ...string) {

@@ -126,6 +126,9 @@ func (p plan) moveToCopy(here string, arguments []string) (string, error) {
 			values[name] = p.movePath(path)
 		}
 	}
+	if p.IsOnRealGPU { // the home moves, but its cache is shared
+		values["XDG_CACHE_HOME"] = p.movePath(findUserCache())
+	}
 	for name, value := range values {
 		err = errors.Join(err, os.Setenv(name, value))
 	}

@@ -28,12 +28,12 @@ type Kept struct {
 }
 
 // Keep makes a sandbox in a new temporary folder, whose name begins with a prefix. The caller closes it.
-func Keep(prefix string) (*Kept, error) {
+func Keep(prefix string, isOnRealGPU bool) (*Kept, error) {
 	scratch, err := os.MkdirTemp("", prefix)
 	if err != nil {
 		return nil, fmt.Errorf("it has no folder: %w", err)
 	}
-	p, err := choosePlan(Options{Scratch: scratch})
+	p, err := choosePlan(plan{Options: Options{Scratch: scratch}, IsOnRealGPU: isOnRealGPU})
 	if err == nil {
 		err = p.shortenTemporary()
 	}
@@ -47,7 +47,7 @@ func Keep(prefix string) (*Kept, error) {
 // DescribeLimits returns a sentence on what jobs will notice of a weaker sandbox on this machine, or "". It is "" also
 // if the machine allows none, since Keep explains that.
 func DescribeLimits() string {
-	kept, err := Keep("fleetctl-trial-")
+	kept, err := Keep("fleetctl-trial-", false)
 	if err != nil {
 		return ""
 	}
@@ -93,9 +93,13 @@ type Run struct {
 }
 
 // Begin takes in what the user has changed since the last run. The job's writes will be real in the shared folders.
-// It may also write in the usual places, and in those that some arguments name. Call End after the run.
-// After an error, only Close is of use.
-func (k *Kept) Begin(shared, arguments []string) (run Run, err error) {
+// It may also write in the usual places, in dir, where it starts, and in the folders that some arguments name.
+// Call End after the run. After an error, only Close is of use.
+func (k *Kept) Begin(dir string, shared, arguments []string) (run Run, err error) {
+	if k.plan.IsOnRealGPU {
+		shared = slices.Concat(listRealGPUFolders(dir), shared)
+	}
+
 	run = Run{plan: k.plan, named: arguments}
 	run.plan.Shared, err = resolveFolders(shared)
 	if err != nil {

@@ -22,11 +22,13 @@ type keptJob struct {
 }
 
 // inEachKeptMode runs a test with overlays and with Landlock's copy, as far as the machine allows them.
-func inEachKeptMode(t *testing.T, test func(keptJob)) {
+func inEachKeptMode(t *testing.T, test func(keptJob)) { inEachModeOfAGPU(t, false, test) }
+
+func inEachModeOfAGPU(t *testing.T, isOnRealGPU bool, test func(keptJob)) {
 	t.Setenv("TMPDIR", "")
 	t.Setenv("HOME", makeFolder(t, "/tmp"))
 	for name, m := range map[string]mode{"root": rootNamespaces, "user": userNamespaces, "Landlock": landlockOnly} {
-		kept, err := Keep("sandbox-test-")
+		kept, err := Keep("sandbox-test-", isOnRealGPU)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +46,7 @@ func inEachKeptMode(t *testing.T, test func(keptJob)) {
 
 // start runs a script, and calls meanwhile before the run counts as ended.
 func (j keptJob) start(script string, meanwhile func()) (string, error) {
-	run, err := j.kept.Begin(nil, nil)
+	run, err := j.kept.Begin(j.folder, nil, nil)
 	if err != nil {
 		j.Fatal(err)
 	}

@@ -43,14 +43,20 @@ func launchAndWait(args []string) (syscall.WaitStatus, error) {
 	}
 	p := told.Plan
 	p.Folders = listWritableFolders(append([]string{helperName}, told.Named...), p.Mode)
+	env := os.Environ()
+	if p.IsOnRealGPU {
+		p.Shared = append(p.Shared, listMPSFolders()...)
+	} else {
+		// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
+		env = append(env, "HF_HUB_OFFLINE=1")
+	}
+
 	supervisor, err := startSupervisor(p)
 	if err != nil {
 		return 0, err
 	}
 	box := &Sandbox{plan: p, supervisor: supervisor}
-	cmd := &exec.Cmd{Args: args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
-	// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
-	cmd.Env = append(os.Environ(), "HF_HUB_OFFLINE=1")
+	cmd := &exec.Cmd{Args: args[1:], Env: env, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	box.Apply(cmd)
 	status, err := runAndAdopt(cmd)
 	weaker := box.Close()

@@ -23,9 +23,12 @@ type cover struct {
 // setUpNamespaces makes every file read-only, and covers the plan's folders with overlays or copies.
 func (p plan) setUpNamespaces() error {
 	c, writable, mounts := p.fileCopy(), append([]string{p.Scratch}, p.Shared...), listMounts()
-	// torchrun connects to the machine's name, which must therefore lead to the loopback.
-	err := errors.Join(unix.Sethostname([]byte("localhost")), unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""))
-	if !p.NoNetworkNamespace {
+	err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, "")
+	if p.chooseNamespaces()&unix.CLONE_NEWUTS != 0 {
+		// torchrun connects to the machine's name, which must therefore lead to the loopback.
+		err = errors.Join(err, unix.Sethostname([]byte("localhost")))
+	}
+	if p.chooseNamespaces()&unix.CLONE_NEWNET != 0 {
 		err = errors.Join(err, startLoopback())
 	}
 	if err != nil {
@@ -65,7 +68,7 @@ func (p plan) setUpNamespaces() error {
 // makeCovers prepares an overlay or a copy for each folder that the cover of an outer one does not serve.
 func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 	c := p.fileCopy()
-	for _, f := range p.Folders {
+	for _, f := range lists.Keep(p.Folders, func(f folder) bool { return !isInside(f.Path, p.Shared...) }) {
 		var outer *cover
 		for j := range covers {
 			if isInside(f.Path, covers[j].target) {

@@ -9,6 +9,7 @@
 // made of links (copy.go). The starting process checks some of the job's system calls (supervisor.go).
 //
 // A Sandbox holds one run. A Kept one holds all runs of a job, each of which sees what the earlier ones have changed.
+// On a real GPU, it guards only the files (realgpu.go).
 //
 // Start reading at New, then Keep.
 package sandbox
@@ -56,6 +57,8 @@ type plan struct {
 	Temporary string
 	// IsKept says that later runs use the same Scratch, so that no change may be held in memory.
 	IsKept bool
+	// IsOnRealGPU says that the job keeps the network, and its ways of talking to other processes.
+	IsOnRealGPU bool
 }
 
 func (p plan) sharesNetwork() bool { return p.Mode == landlockOnly || p.NoNetworkNamespace }
@@ -72,7 +75,7 @@ type Sandbox struct {
 // New prepares the strongest sandbox that this machine allows for a command. The caller closes
 // it when the job has ended.
 func New(command []string, o Options) (*Sandbox, error) {
-	p, err := choosePlan(o)
+	p, err := choosePlan(plan{Options: o})
 	if err != nil {
 		return nil, err
 	}
@@ -90,13 +93,13 @@ func resolveFolders(paths []string) (folders []string, _ error) {
 	return folders, nil
 }
 
-// choosePlan finds the strongest mode that this machine allows.
-func choosePlan(o Options) (plan, error) {
-	folders, err := resolveFolders(append([]string{o.Scratch}, o.Shared...))
+// choosePlan gives a plan the strongest mode that this machine allows.
+func choosePlan(p plan) (plan, error) {
+	folders, err := resolveFolders(append([]string{p.Scratch}, p.Shared...))
 	if err != nil {
 		return plan{}, err
 	}
-	p := plan{Options: Options{folders[0], folders[1:]}}
+	p.Options = Options{folders[0], folders[1:]}
 	var noNamespaces error
 	for _, p.NoNetworkNamespace = range []bool{false, true} {
 		for _, m := range []mode{rootNamespaces, userNamespaces} {
@@ -148,7 +151,8 @@ func (p plan) removeTemporary() {
 // try sets the mode, and tests it by a helper that has no job to start, and makes one supervised call.
 func (p *plan) try(m mode) (err error) {
 	p.Mode = m
-	probe, cmd := plan{Mode: m, NoNetworkNamespace: p.NoNetworkNamespace}, &exec.Cmd{}
+	probe := plan{Mode: m, NoNetworkNamespace: p.NoNetworkNamespace, IsOnRealGPU: p.IsOnRealGPU}
+	cmd := &exec.Cmd{}
 	if probe.Scratch, err = os.MkdirTemp(p.Scratch, "probe"); err != nil {
 		return err
 	}
@@ -179,10 +183,7 @@ func (s *Sandbox) Apply(cmd *exec.Cmd) {
 	if p.Mode == landlockOnly {
 		return
 	}
-	a := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS}
-	if !p.NoNetworkNamespace {
-		a.Cloneflags |= unix.CLONE_NEWNET
-	}
+	a := &syscall.SysProcAttr{Cloneflags: p.chooseNamespaces()}
 	if p.Mode == userNamespaces {
 		a.Cloneflags |= unix.CLONE_NEWUSER
 		a.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
@@ -190,6 +191,17 @@ func (s *Sandbox) Apply(cmd *exec.Cmd) {
 		a.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_NET_ADMIN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, unix.CAP_CHOWN}
 	}
 	cmd.SysProcAttr = a
+}
+
+// chooseNamespaces returns the flags of clone for all namespaces but that of users.
+func (p plan) chooseNamespaces() uintptr {
+	switch {
+	case p.IsOnRealGPU:
+		return unix.CLONE_NEWNS
+	case p.NoNetworkNamespace:
+		return unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS
+	}
+	return unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWNET
 }
 
 // Close stops the supervision, and returns a sentence on what was weaker than in the full
@@ -203,7 +215,7 @@ func (s *Sandbox) Close() (weaker string) {
 	case gap != "" && (hasCopy || s.plan.sharesNetwork()):
 		s.MissedWrites = true
 		return "the sandbox could not follow the job's writes and connections, because " + gap + ". If that made the job fail, --no-sandbox runs it on your real files"
-	case gap != "":
+	case gap != "" && !s.plan.IsOnRealGPU:
 		return "the sandbox did not keep the job from local services that have a Unix socket, because " + gap
 	case s.plan.Mode == landlockOnly:
 		return "namespaces are forbidden here, so the job ran in a copy of its folders: it could not write to other absolute paths, and its ports were open to the network"

@@ -81,7 +81,7 @@ func (a *app) checkAndRunDev(ctx context.Context, o devOptions) error {
 	}
 
 	var err error
-	if o.cfg.AgentArgs, err = listVirtualFlags(o.cfg, o.model, o.noSandbox); err != nil {
+	if o.cfg.AgentArgs, err = listGPUFlags(o.cfg, o.model, o.noSandbox); err != nil {
 		return err
 	}
 	if o.cfg.Agent != devfleet.AgentSim {
@@ -111,20 +111,23 @@ func (a *app) checkAndRunDev(ctx context.Context, o devOptions) error {
 	return a.runDev(ctx, o.cfg, o.what)
 }
 
-// listVirtualFlags returns the flags that give an agent its virtual GPU, or none for another kind of agent.
-func listVirtualFlags(cfg devfleet.Config, model string, noSandbox bool) ([]string, error) {
+// listGPUFlags returns the flags that give an agent its virtual GPU, and that turn off its sandbox.
+func listGPUFlags(cfg devfleet.Config, model string, noSandbox bool) (flags []string, err error) {
 	card, err := node.FindVirtualCard(model, "--agent virtual", cfg.Agent == devfleet.AgentVirtual)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case card.Name == "" && noSandbox:
-		return nil, exitcode.Usagef("--no-sandbox is only for a virtual GPU: add --agent virtual, or leave it out")
-	case card.Name == "":
-		return nil, nil
-	case noSandbox:
-		return []string{"--gpu", card.Name, "--no-sandbox"}, nil
 	}
-	return []string{"--gpu", card.Name}, nil
+	if noSandbox && cfg.Agent == devfleet.AgentSim {
+		return nil, exitcode.Usagef("a simulated GPU runs no jobs: leave out --no-sandbox, or add --agent gpu or virtual")
+	}
+
+	if card.Name != "" {
+		flags = append(flags, "--gpu", card.Name)
+	}
+	if noSandbox {
+		flags = append(flags, "--no-sandbox")
+	}
+	return flags, nil
 }
 
 // listJobFlags returns the flags that give an agent the user's jobs.

@@ -27,6 +27,7 @@ file's folder; those given with --command run in the current folder. In both, "p
 means --python. Commands inherit few environment variables: to set more, start the
 command with env NAME=VALUE. The agent takes up a change of commands or files in the
 configuration within seconds. If the file is broken, it keeps the previous ones.
+A command with arguments for a sweep runs in a sandbox, which leaves your files as they are.
 
 With --virtual --gpu NAME it needs no GPU, but a C compiler and a CUDA build of torch.
 Jobs allocate as on that card and compute nothing. Results are marked simulated and have
@@ -61,8 +62,8 @@ func (a *app) agentCommand() *cobra.Command {
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
 			}
-			if f.NoSandbox && !virtual {
-				return exitcode.Usagef("--no-sandbox is only for a virtual GPU: add --virtual, or leave it out")
+			if f.NoSandbox && f.Sim {
+				return exitcode.Usagef("a simulated GPU runs no jobs: leave out --no-sandbox")
 			}
 			if err := cmp.Or(checkHost(f.Host), readSimFlags(cmd, &f, oddities)); err != nil {
 				return err
