@@ -186,6 +186,32 @@ func TestAJobThatReplacesWhatALaterImportTakesRunsFresh(t *testing.T) {
 	}
 }
 
+// typedPackages give torch a default type, and have a model that reads it at its import. It matters only at length 40.
+var typedPackages = map[string]string{
+	"kernels.py": `import torch
+_default = ["half"]
+torch.get_default_dtype = lambda: _default[-1]
+torch.set_default_dtype = _default.append
+`,
+	"typed.py": `import torch
+def run(length, dtype=torch.get_default_dtype()): return torch.hold(10 if dtype == "half" and length == 40 else length)
+`,
+}
+
+func TestAJobThatChangesASettingOfTorchThatALaterImportReadsRunsFresh(t *testing.T) {
+	t.Parallel()
+	job := newForkScript(t, patchingScript+"torch.set_default_dtype('full')\nimport typed\ntyped.run(length)")
+	writeFiles(t, job.site, typedPackages)
+	if why := job.expectFresh(); why != "it changes torch.get_default_dtype() before it imports typed" {
+		t.Error(why)
+	}
+
+	job = newForkScript(t, patchingScript+"import typed\ntorch.set_default_dtype('full')\ntyped.run(length)")
+	writeFiles(t, job.site, typedPackages)
+	job.recordEnds()
+	job.expectPeak(40, "forked", 10*proto.MiB)
+}
+
 func TestAPatchIsForkedWhereItsOrderIsThatOfAFreshRun(t *testing.T) {
 	t.Parallel()
 	for _, script := range []string{

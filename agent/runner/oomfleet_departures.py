@@ -18,6 +18,8 @@ from typing import Any, NamedTuple
 
 FUNCTION_TYPES = (types.FunctionType, types.BuiltinFunctionType)
 SETTING_TYPES = (bool, int, float, str, type(None))
+# torch keeps these settings in native code. Other getters are not called, since they may do anything, as start CUDA.
+TORCH_GETTERS = {"get_default_dtype", "get_default_device", "get_float32_matmul_precision"}
 
 
 def report_departure(clause: str) -> None:
@@ -32,6 +34,11 @@ def is_class(value: object) -> bool:
 def is_setting(name: object, value: object) -> bool:
     """Packages keep their own state under private names, and change that as a job runs."""
     return type(value) in SETTING_TYPES and isinstance(name, str) and not name.startswith("_")
+
+
+def read_torch_setting(getter: str) -> object:
+    """Returns None for a getter that this release of torch lacks."""
+    return getattr(sys.modules.get("torch"), getter, lambda: None)()
 
 
 def find_globals(value: Any) -> "dict[str, Any]":
@@ -98,6 +105,9 @@ class SharedModules:
         self.taken: dict[str, list[Attribute]] = {}
         # For some roots, an attribute of another package that they replace.
         self.patched: dict[str, Attribute] = {}
+        # For each root, the getters of torch that its files name, and for each getter the value that forks start with.
+        self.getters: dict[str, set[str]] = {}
+        self.torch_settings: dict[str, object] = {}
 
     def add_code(self, code: types.CodeType) -> None:
         """Call it for each file that an import runs."""
@@ -110,6 +120,7 @@ class SharedModules:
         """Call it right after the import."""
         added: list[Attribute] = []
         self.taken[root] = []
+        self.getters[root] = set()
         for name in installed.intersection(sys.modules).difference(self.roots):
             self.roots[name] = root
             namespace = getattr(sys.modules[name], "__dict__", {})
@@ -117,6 +128,8 @@ class SharedModules:
             added.extend(held)
             names = self.names_by_file.get(namespace.get("__file__", ""), set())
             self.taken[root].extend(self.list_sources(held, names.union(name.split("."))))  # for relative imports
+            if name.partition(".")[0] != "torch":  # its own modules name them in tables, and call them only later
+                self.getters[root] |= names & TORCH_GETTERS
         self.taken[root] = list({id(found): found for found in self.taken[root] + self.named}.values())
         self.named = []
         self.names_by_file.clear()
@@ -160,6 +173,7 @@ class SharedModules:
                 present = attribute.namespace.get(attribute.name)
                 if present is not attribute.value:
                     taken[at] = attribute._replace(value=present)
+        self.torch_settings = {name: read_torch_setting(name) for names in self.getters.values() for name in names}
         self.attributes.clear()
         self.settings.clear()
 
@@ -169,6 +183,10 @@ class SharedModules:
             present = namespace.get(name)
             if present is not value and not is_agents(present):
                 report_departure(f"it replaces {owner}.{name} before it imports {root}")
+                return
+        for name in sorted(self.getters[root]):
+            if read_torch_setting(name) != self.torch_settings[name]:
+                report_departure(f"it changes torch.{name}() before it imports {root}")
                 return
         patched = self.patched.get(root)
         if patched and sys.modules["torch"].cuda.is_initialized():
