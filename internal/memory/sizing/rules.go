@@ -94,10 +94,10 @@ func Rules() []Definition {
 
 var definitions = Rules()
 
-func (r Rule) define() Definition {
-	for _, d := range definitions {
-		if d.Rule == r {
-			return d
+func (r Rule) define() *Definition {
+	for i := range definitions {
+		if definitions[i].Rule == r {
+			return &definitions[i]
 		}
 	}
 	panic("sizing: no definition of rule " + r)

@@ -157,7 +157,7 @@ func size(e Evidence, forGPU func(process proto.Bytes) Margin) Result {
 		if e.WholeProcess {
 			margins = margins.With(OutsidePyTorch, OutsidePyTorch.Fixed(), "")
 		}
-		margins = margins.With(Script, Script.ShareOf(own).RoundUp(e.step()), Script.describeShare(""))
+		margins = margins.With(Script, Script.ShareOf(own).RoundUp(e.step()), whyScript)
 	}
 	gpu := forGPU(process)
 	r := Sum(e, margins.With(OtherGPU, gpu.Bytes, gpu.Why)).leaveFailBands()
@@ -172,6 +172,9 @@ func size(e Evidence, forGPU func(process proto.Bytes) Margin) Result {
 	}
 	return Sum(e, append(kept, Margin{Asked, *e.Asked, why}))
 }
+
+// whyScript is made only once, since nearly every cap has this margin, and a question works out dozens of caps.
+var whyScript = Script.describeShare("")
 
 // describeShare returns a rule's percentage and its reason, with a word between them.
 func (r Rule) describeShare(link string) string {
@@ -205,6 +208,10 @@ func (r Result) RaiseTo(rule Rule, quota proto.Bytes, why string) Result {
 
 // leaveFailBands raises a quota that lies in a fail band or next to one.
 func (r Result) leaveFailBands() Result {
+	if len(r.evidence.FailBands) == 0 {
+		return r
+	}
+
 	step := r.evidence.step()
 	bands := slices.SortedFunc(slices.Values(r.evidence.FailBands), func(a, b proto.Band) int { return cmp.Compare(a.From, b.From) })
 	for _, band := range bands {

@@ -79,19 +79,27 @@ func ListFarEnds(sizes, between formulaset.Sizes, checked Size) (zones []Zone) {
 // guessShare is the part of the swept lengths from which on a stretch with guessed tensors is worth a further run.
 const guessShare = 16
 
-// ListGuessZone returns a zone that halves some lengths at which a memory model guesses much. Its run settles the
-// guess, or shows that it concerns only one half. There is none before the planned runs are done, or if it would leave
-// too few for two rounds after a miss.
-func (g Group) ListGuessZone(guessed proto.Range, sizes proto.Domain) []Zone {
-	isWide := guessShare*(guessed[1]-guessed[0]) > sizes.SeqLen[1]-sizes.SeqLen[0]
-	hasRoom := len(g.Runs) >= g.Planned && len(g.Runs)+2*FewestAfterMiss < g.Limit
-	if !isWide || !hasRoom {
+// ListGuessZones returns a zone for each of some stretches of lengths at which a memory model guesses much, the widest
+// first. A run in the middle settles the guess, or shows that it concerns only one half. They share a round, since the
+// model is built again after each. There are none before the planned runs are done, and they leave enough runs for two
+// rounds after a miss.
+func (g Group) ListGuessZones(guessed []proto.Range, sizes proto.Domain) (zones []Zone) {
+	if len(g.Runs) < g.Planned {
 		return nil
 	}
-	upperHalf := proto.Range{(guessed[0]+guessed[1])/2 | 1, guessed[1]}
+	room := g.Limit - 2*FewestAfterMiss - len(g.Runs)
 	batch := min(max(sizes.Batch[0], 2), sizes.Batch[1]) // a batch of one has variants of its own
-	zone := proto.Domain{SeqLen: upperHalf, Batch: proto.Range{batch, batch}}
-	return []Zone{{formulaset.Sizes{zone}, "where tensors are guessed", smallest}}
+
+	for _, lengths := range guessed {
+		isWide := guessShare*(lengths[1]-lengths[0]) > sizes.SeqLen[1]-sizes.SeqLen[0]
+		if !isWide || len(zones) >= room {
+			break
+		}
+		upperHalf := proto.Range{(lengths[0]+lengths[1])/2 | 1, lengths[1]}
+		zone := proto.Domain{SeqLen: upperHalf, Batch: proto.Range{batch, batch}}
+		zones = append(zones, Zone{formulaset.Sizes{zone}, "where tensors are guessed", smallest})
+	}
+	return zones
 }
 
 const whyHigh = "where far more is predicted than a larger run needed"

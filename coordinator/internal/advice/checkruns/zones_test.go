@@ -56,21 +56,25 @@ func TestTheOnlyUsableSizeOfAZoneIsFound(t *testing.T) {
 
 func TestAWideGuessIsHalvedOnceThePlannedRunsAreDone(t *testing.T) {
 	sizes := proto.Domain{SeqLen: proto.Range{512, 4096}, Batch: proto.Range{1, 8}}
+	wide, second, narrow := proto.Range{2897, 4095}, proto.Range{1025, 2047}, proto.Range{3947, 4095}
+	inWide, inSecond := Size{SeqLen: 3497, Batch: 2}, Size{SeqLen: 1537, Batch: 2}
 	for name, c := range map[string]struct {
-		guessed proto.Range
+		guessed []proto.Range
 		runs    int
 		want    []Size
 	}{
-		"a wide one":              {proto.Range{2897, 4095}, 9, []Size{{SeqLen: 3497, Batch: 2}}},
-		"a narrow one":            {proto.Range{3947, 4095}, 9, nil},
-		"none":                    {proto.Range{}, 9, nil},
-		"before the planned runs": {proto.Range{2897, 4095}, 8, nil},
-		"with few runs left":      {proto.Range{2897, 4095}, 12, nil},
+		"a wide one":              {[]proto.Range{wide}, 9, []Size{inWide}},
+		"a narrow one":            {[]proto.Range{narrow}, 9, nil},
+		"none":                    {nil, 9, nil},
+		"before the planned runs": {[]proto.Range{wide}, 8, nil},
+		"with few runs left":      {[]proto.Range{wide}, 12, nil},
+		"two in one round":        {[]proto.Range{wide, second}, 9, []Size{inWide, inSecond}},
+		"two, with room for one":  {[]proto.Range{wide, second}, 11, []Size{inWide}},
 	} {
 		g := Group{Swept: []Size{{SeqLen: 512, Batch: 1}, {SeqLen: 4096, Batch: 8}}, Limit: 24, Planned: 9}
 		g.Runs = make([]Run, c.runs)
 		g.Usable = func(Size) bool { return true }
-		g.Zones = g.ListGuessZone(c.guessed, sizes)
+		g.Zones = g.ListGuessZones(c.guessed, sizes)
 		var got []Size
 		for _, pick := range NextRound(g) {
 			if pick.Why == "where tensors are guessed" {

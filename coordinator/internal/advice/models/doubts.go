@@ -1,6 +1,8 @@
 package models
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/coordinator/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/memory/cards"
@@ -68,22 +70,32 @@ func (s *Set) describeAs(kind sizing.Kind, boundary proto.Bytes) sizing.Evidence
 	return sizing.Evidence{Boundary: boundary, Kind: kind, Fixed: s.growth().Fixed}
 }
 
-// FindWidestGuess returns the longest stretch of lengths without a recording in whose middle, at one batch size, a
-// guess costs more than an approximate model does. It is zero if there is none, if the job is noisy, or if it jumps,
-// since the search for its jumps needs the runs.
-func (s *Set) FindWidestGuess(batch int) (widest proto.Range) {
+// ListWideGuesses returns the stretches of lengths without a recording in whose middle, at one batch size, a guess
+// costs more than an approximate model does. It returns the widest first, and only those that are more than half as
+// wide: halving one stretch after the other would reach all of these before it came back to the first. There are none
+// if the job is noisy, or if it jumps, since the search for its jumps needs the runs.
+func (s *Set) ListWideGuesses(batch int) (guessed []proto.Range) {
 	if s.traits().ExactModel || s.known.Noise() > 0 || s.jumps().Count() > 0 {
-		return widest
+		return nil
 	}
+
+	var gaps []proto.Range
 	lengths := lists.Distinct(s.recorded(), func(f *facts.Fact) int { return f.SeqLen })
 	for i := 1; i < len(lengths); i++ {
-		gap := proto.Range{lengths[i-1], lengths[i]}
-		middle := facts.Size{SeqLen: (gap[0]+gap[1])/2 | 1, Batch: batch}
-		if gap[1]-gap[0] > widest[1]-widest[0] && s.isWidelyGuessed(middle) {
-			widest = gap
+		gaps = append(gaps, proto.Range{lengths[i-1], lengths[i]})
+	}
+	width := func(gap proto.Range) int { return gap[1] - gap[0] }
+	slices.SortStableFunc(gaps, func(a, b proto.Range) int { return width(b) - width(a) })
+
+	for _, gap := range gaps {
+		if width(gap) <= 0 || (len(guessed) > 0 && 2*width(gap) <= width(guessed[0])) {
+			break
+		}
+		if s.isWidelyGuessed(facts.Size{SeqLen: (gap[0]+gap[1])/2 | 1, Batch: batch}) {
+			guessed = append(guessed, gap)
 		}
 	}
-	return widest
+	return guessed
 }
 
 // isWidelyGuessed reports whether a size gets much more than its prediction: for guessed tensors, or because it lies

@@ -76,7 +76,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
 	if len(sizes) > 0 {
 		span := sizes.Span()
-		g.Zones = append(g.Zones, g.ListGuessZone(f.answers.Models.FindWidestGuess(span.Batch[1]), span)...)
+		g.Zones = append(g.Zones, g.ListGuessZones(f.answers.Models.ListWideGuesses(span.Batch[1]), span)...)
 	}
 	g.Zones = append(g.Zones, g.ListHighZones(f.answers.Models.ListFarTooHigh, f.answers.Models.IsRefuted())...)
 	g.Jumps = f.describeJumps(wanted)
