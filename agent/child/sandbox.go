@@ -34,9 +34,9 @@ type Sandbox struct {
 	Shared []string
 	// MayBeUnused says that the agent has no such jobs yet, so it may start on a machine that allows no sandbox.
 	MayBeUnused bool
-	// IsOnRealGPU says that jobs compute true values. They then keep the network, and only a command with arguments for
-	// a sweep gets a sandbox, so that its shortened runs do not replace the real job's results. Any other command is the
-	// real job, and runs as its user would run it.
+	// IsOnRealGPU says that jobs compute true values. They then keep the network, and only a command with arguments
+	// for a sweep gets a sandbox, so that its shortened runs do not replace the real job's results. Any other command
+	// is the real job, and runs as its user would run it.
 	IsOnRealGPU bool
 }
 

@@ -118,7 +118,7 @@ func listGPUFlags(cfg devfleet.Config, model string, noSandbox bool) (flags []st
 		return nil, err
 	}
 	if noSandbox && cfg.Agent == devfleet.AgentSim {
-		return nil, exitcode.Usagef("a simulated GPU runs no jobs: leave out --no-sandbox, or add --agent gpu or virtual")
+		return nil, exitcode.Usagef("a simulated GPU runs no jobs: leave out --no-sandbox, or choose another --agent")
 	}
 
 	if card.Name != "" {
