@@ -81,13 +81,16 @@ const guessShare = 16
 
 // ListGuessZones returns a zone for each of some stretches of lengths at which a memory model guesses much, the widest
 // first. A run in the middle settles the guess, or shows that it concerns only one half. They share a round, since the
-// model is built again after each. There are none before the planned runs are done, and they leave enough runs for two
-// rounds after a miss.
+// model is built again after each, unless they would take the place of its other test runs. There are none before the
+// planned runs are done, and they leave enough runs for two rounds after a miss.
 func (g Group) ListGuessZones(guessed []proto.Range, sizes proto.Domain) (zones []Zone) {
 	if len(g.Runs) < g.Planned {
 		return nil
 	}
 	room := g.Limit - 2*FewestAfterMiss - len(g.Runs)
+	if countRuns(g) > 0 {
+		room = min(room, 1)
+	}
 	batch := min(max(sizes.Batch[0], 2), sizes.Batch[1]) // a batch of one has variants of its own
 
 	for _, lengths := range guessed {

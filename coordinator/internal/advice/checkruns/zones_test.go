@@ -87,6 +87,16 @@ func TestAWideGuessIsHalvedOnceThePlannedRunsAreDone(t *testing.T) {
 	}
 }
 
+func TestGuessesLeaveARoundAfterAMissItsOtherRuns(t *testing.T) {
+	g := Group{Swept: []Size{{SeqLen: 512, Batch: 1}, {SeqLen: 4096, Batch: 8}}, Limit: 24, Planned: 3}
+	g.Runs = []Run{{Round: 1}, {Round: 1}, {Round: 1, Shortfall: 0.1}}
+	sizes := proto.Domain{SeqLen: proto.Range{512, 4096}, Batch: proto.Range{1, 8}}
+
+	if zones := g.ListGuessZones([]proto.Range{{2897, 4095}, {1025, 2047}}, sizes); len(zones) != 1 {
+		t.Errorf("got %v, want only the widest", zones)
+	}
+}
+
 func TestPredictionsThatAreFarTooHighGetRunsOnceThePlannedOnesAreDone(t *testing.T) {
 	listHigh := func() []proto.Domain {
 		return []proto.Domain{
