@@ -19,6 +19,8 @@ type variantRule struct {
 	order   monomial
 	// padding is the job's, if the divisor is one of the padded length.
 	padding jumps.Padding
+	// blocks, if set, takes the divisor's place. The multiples are then the lengths that need none of this padding.
+	blocks jumps.Padding
 	// counted is what the job does to its length before it counts its tokens.
 	counted padding
 }
@@ -26,7 +28,12 @@ type variantRule struct {
 // rank returns a cell's place in the order.
 func (r variantRule) rank(c cell) float64 { return r.order.value(r.counted.apply(c)) }
 
-func (r variantRule) isMultiple(length int) bool { return r.padding.Apply(length)%r.divisor == 0 }
+func (r variantRule) isMultiple(length int) bool {
+	if !r.blocks.IsZero() {
+		return r.blocks.EndOfStep(length) == length
+	}
+	return r.padding.Apply(length)%r.divisor == 0
+}
 
 // listOrders returns what a threshold may be of: the length, the tokens or the batch size.
 func listOrders() []monomial { return []monomial{{1, 0}, {1, 1}, {0, 1}} }
@@ -52,15 +59,15 @@ func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
 	return lists.Keep(runs, func(run owned) bool { return r.isMultiple(run.seqLen) == isMultiple })
 }
 
-// listRules returns the rules that some runs allow. If an order will do alone, the only divisor that it tries is that
-// of aligned kernels: the swept lengths are mostly round and the largest, so their variant can seem to follow the size.
+// listRules returns the rules that some runs allow. If an order will do alone, it tries only the divisors that there is
+// a reason for; see listInputBlocks. The swept lengths are mostly round and the largest, so their variant can seem to
+// follow the size.
 func listRules(runs []owned) (rules []variantRule) {
 	orders := listOrderRules(runs)
 
 	// Each question about a size tries dozens of divisors, so they share these slices.
 	multiples, others := make([]owned, 0, len(runs)), make([]owned, 0, len(runs))
-	try := func(divisor int, padding jumps.Padding) {
-		sorter := variantRule{divisor: divisor, padding: padding}
+	try := func(sorter variantRule) {
 		multiples, others = multiples[:0], others[:0]
 		for _, run := range runs {
 			if sorter.isMultiple(run.seqLen) {
@@ -71,36 +78,54 @@ func listRules(runs []owned) (rules []variantRule) {
 		}
 
 		for _, rule := range orders {
-			rule.divisor = divisor
-			rule.padding = padding
+			rule.divisor = sorter.divisor
+			rule.padding = sorter.padding
+			rule.blocks = sorter.blocks
 			if rule.separates(multiples) && rule.separates(others) {
 				rules = append(rules, rule)
 			}
 		}
 	}
 
-	try(1, jumps.Padding{})
+	try(variantRule{divisor: 1})
 	if len(rules) > 0 {
-		if mayFollowAlignment(runs) {
-			try(jumps.SmallestStep, jumps.Padding{})
+		for _, blocks := range listInputBlocks(runs) {
+			if sorter := (variantRule{blocks: blocks}); sorter.mayDecide(runs) {
+				try(sorter)
+			}
 		}
 		return rules
 	}
 	for _, padding := range slices.Compact([]jumps.Padding{{}, findJobPadding(runs)}) {
 		lengths := lists.Distinct(runs, func(r owned) int { return padding.Apply(r.seqLen) })
 		for _, divisor := range listSharedDivisors(lengths) {
-			try(divisor, padding)
+			try(variantRule{divisor: divisor, padding: padding})
 		}
 	}
 	return rules
 }
 
-// mayFollowAlignment reports whether one variant has run only at round lengths, and another only at uneven ones.
-func mayFollowAlignment(runs []owned) bool {
-	isRound := func(c cell) bool { return c.seqLen%jumps.SmallestStep == 0 }
+// listInputBlocks returns the padding of aligned kernels, and those that some runs have in their formulas. A job
+// copies its input to pad it, unless that fills its blocks already.
+func listInputBlocks(runs []owned) []jumps.Padding {
+	variants := lists.AddNew(nil, lists.Map(runs, func(r owned) *piece { return r.variant })...)
+
+	blocks := []jumps.Padding{{Multiple: jumps.SmallestStep}}
+	for _, variant := range variants {
+		for i := range variant.sizes {
+			padding := &variant.sizes[i].padding
+			blocks = lists.AddNew(blocks, padding.Job, jumps.Padding{Multiple: padding.Length})
+		}
+	}
+	return blocks
+}
+
+// mayDecide reports whether one variant has run only at the rule's multiples, and another only at other lengths.
+func (r variantRule) mayDecide(runs []owned) bool {
+	isRound := func(c cell) bool { return r.isMultiple(c.seqLen) }
 	isUneven := func(c cell) bool { return !isRound(c) }
-	hasOnlyRound := func(r owned) bool { return !slices.ContainsFunc(r.variant.own, isUneven) }
-	hasOnlyUneven := func(r owned) bool { return !slices.ContainsFunc(r.variant.own, isRound) }
+	hasOnlyRound := func(run owned) bool { return !slices.ContainsFunc(run.variant.own, isUneven) }
+	hasOnlyUneven := func(run owned) bool { return !slices.ContainsFunc(run.variant.own, isRound) }
 	return slices.ContainsFunc(runs, hasOnlyRound) && slices.ContainsFunc(runs, hasOnlyUneven)
 }
 
