@@ -65,7 +65,13 @@ coordinators: [{id: a, raft: "127.0.0.1:7401", api: "http://127.0.0.1:7400", dat
 
 func TestAVirtualAgentWithoutASandboxRunsNoSharedCommand(t *testing.T) {
 	fleet := &config.Fleet{Commands: config.Commands{"fold": {"python", "fold.py"}}}
-	got, err := agentCommands(fleet, AgentOptions{NoSandbox: true, Commands: []string{"own=python own.py"}})
+	options := AgentOptions{NoSandbox: true, Commands: []string{"own=python own.py"}}
+	if got, err := agentCommands(fleet, options); err != nil || len(got) != 2 {
+		t.Errorf("an agent of a real GPU must run both: %v, %v", got, err)
+	}
+
+	options.Virtual.Name = "RTX 5090"
+	got, err := agentCommands(fleet, options)
 	if err != nil || len(got) != 1 || got["own"].Words == nil {
 		t.Errorf("%v, %v", got, err)
 	}
