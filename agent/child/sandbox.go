@@ -32,7 +32,7 @@ type Sandbox struct {
 	Launch, Inspect []string
 	// Shared are further folders in which a job's writes must be real.
 	Shared []string
-	// MayBeUnused says that the agent has no such jobs yet, so it may start on a machine that allows no sandbox.
+	// MayBeUnused says that the agent may get no job that needs one, so it may start on a machine that allows none.
 	MayBeUnused bool
 	// IsOnRealGPU says that jobs compute true values. They then keep the network, and only a command with arguments
 	// for a sweep gets a sandbox, so that its shortened runs do not replace the real job's results. Any other command

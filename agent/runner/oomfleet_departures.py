@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 FUNCTION_TYPES = (types.FunctionType, types.BuiltinFunctionType)
 SETTING_TYPES = (bool, int, float, str, type(None))
-# torch keeps these settings in native code. Other getters are not called, since they may do anything, as start CUDA.
+# No attribute shows these settings of torch. Other getters are not called, since one might start CUDA.
 TORCH_GETTERS = {"get_default_dtype", "get_default_device", "get_float32_matmul_precision"}
 
 

@@ -15,7 +15,7 @@ import (
 // of a whole one. It therefore leaves the job the network and its caches, and all that the driver needs.
 
 // driverFolders are where CUDA writes. It opens its devices, shares memory with an MPS server, and names its threads
-// through /proc/PID/task. From driver 570 on, cuInit fails with error 304 if it cannot do the last
+// through /proc/PID/task. cuInit fails with error 304 if it cannot do the last
 // (https://github.com/NVIDIA/OpenShell/issues/1486).
 var driverFolders = []string{"/proc", "/dev", sharedMemory}
 

@@ -88,7 +88,7 @@ func (s *Set) ListWideGuesses(batch int) (guessed []proto.Range) {
 	slices.SortStableFunc(gaps, func(a, b proto.Range) int { return width(b) - width(a) })
 
 	for _, gap := range gaps {
-		if width(gap) <= 0 || (len(guessed) > 0 && 2*width(gap) <= width(guessed[0])) {
+		if len(guessed) > 0 && 2*width(gap) <= width(guessed[0]) {
 			break
 		}
 		if s.isWidelyGuessed(facts.Size{SeqLen: (gap[0]+gap[1])/2 | 1, Batch: batch}) {
