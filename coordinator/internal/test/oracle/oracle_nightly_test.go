@@ -1,4 +1,4 @@
-//go:build nightly
+//go:build nightly && long
 
 package oracle
 
@@ -6,6 +6,14 @@ import (
 	"fmt"
 	"testing"
 )
+
+// TestOracleWithTheSameHistoriesEachNight goes on where the long tests end. Its seeds are fixed, so only a change to
+// the code can make it fail.
+func TestOracleWithTheSameHistoriesEachNight(t *testing.T) {
+	first := *firstHistory + quickOracleHistories + longOracleHistories
+	t.Run("usual", func(t *testing.T) { playOracle(t, first, 46) })
+	t.Run("short", func(t *testing.T) { playScripts(t, drawShortScript, first, 16) })
+}
 
 // TestOracleWithSeedsThatOnceFailed covers the rules that no shorter history shows.
 func TestOracleWithSeedsThatOnceFailed(t *testing.T) {

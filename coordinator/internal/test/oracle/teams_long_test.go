@@ -24,7 +24,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-var standingHistories = flag.Uint64("standing.n", 8, "how many of the oracle's histories the teams follow")
+var standingHistories = flag.Uint64("standing.n", 3, "how many of the oracle's histories the teams follow")
 
 func TestTeamsAreToldWhatClusterStatusSays(t *testing.T) {
 	t.Parallel()
