@@ -1,6 +1,9 @@
 package runner
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // strictDriver stands in for libcuda.so.1, which only the process that has started it can use.
 const strictDriver = `import ctypes, os
@@ -80,5 +83,30 @@ func TestRunsGetTheDriverWhateverHasStartedIt(t *testing.T) {
 				t.Errorf("%s\nwant %s, and two runs that are done", got, hello)
 			}
 		})
+	}
+}
+
+// askForHello prints the message of a runner's first event.
+const askForHello = `import json, os, subprocess, sys
+folder = os.path.dirname(sys.argv[0])
+ours, theirs = os.pipe()
+env = dict(os.environ, PYTHONPATH=folder, OOMFLEET_EVENTS_FD=str(theirs))
+subprocess.run([sys.executable, "-B", folder + "/runner.py"], env=env, stdin=subprocess.DEVNULL, pass_fds=[theirs])
+os.close(theirs)
+print(json.loads(open(ours).readline())["message"], end="")
+`
+
+func TestARunnerSaysWhyTorchDoesNotLoad(t *testing.T) {
+	for cause, torch := range map[string]string{
+		"No module named 'a_dependency'": "import a_dependency",
+		// A torch that was built for another Python raises this error, which names no module.
+		"Failed to load its extensions": `raise ImportError("Failed to load its extensions:\n    A long story.")`,
+	} {
+		got := python(t, map[string]string{"ask.py": askForHello, "torch.py": torch})
+
+		want := " cannot import torch (" + cause + "): install it there, or name another interpreter with --python"
+		if !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want it to end with %q", got, want)
+		}
 	}
 }

@@ -289,7 +289,9 @@ def main():
         check_driver()
         parent.hello(json.loads(sys.argv[2]) if sys.argv[1:2] == [START_OVER_OPTION] else None)
     except ImportError as error:
-        emit("fault", message=f"{sys.executable} cannot import {error.name}: install it there, or name another interpreter with --python")
+        cause = str(error).partition("\n")[0].rstrip(":")
+        advice = "install it there, or name another interpreter with --python"
+        emit("fault", message=f"{sys.executable} cannot import torch ({cause}): {advice}")
         return 1
     except RuntimeError as error:
         emit("fault", message=str(error))
