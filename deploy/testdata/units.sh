@@ -24,12 +24,13 @@ soon says H200 fleetctl agents list
 certifies simulated.yaml 2
 
 # A virtual card has no index, so the unit's --card is the one thing that has to go.
-echo /opt/torch >"$(python3 -c 'import site; print(site.getsitepackages()[0])')/torch.pth"
+/opt/python/bin/python3 -m venv --without-pip /opt/venv
+echo /opt/torch >"$(/opt/venv/bin/python -c 'import site; print(site.getsitepackages()[0])')/torch.pth"
 mkdir /etc/systemd/system/oomfleet-agent@1.service.d
 cat >/etc/systemd/system/oomfleet-agent@1.service.d/virtual.conf <<'END'
 [Service]
 ExecStart=
-ExecStart=fleetctl agent --config /etc/oomfleet/fleet.yaml --work-dir /var/lib/oomfleet/agent-%i --only-when-idle --virtual --gpu "RTX 4090" --command "job=python /opt/test/job.py {seq_len}"
+ExecStart=fleetctl agent --config /etc/oomfleet/fleet.yaml --work-dir /var/lib/oomfleet/agent-%i --only-when-idle --python /opt/venv/bin/python --virtual --gpu "RTX 4090" --command "job=python /opt/test/job.py {seq_len}"
 END
 systemctl daemon-reload
 systemctl enable --now oomfleet-agent@1
