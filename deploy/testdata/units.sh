@@ -56,6 +56,7 @@ soon says "holds an agent's key" journalctl -u oomfleet-coordinator@a
 
 # A coordinator that has learned of its removal says so, and is not restarted.
 printf 'b\nNothing is lost.\n' >/var/lib/oomfleet/coordinator-a/removed
+systemctl restart oomfleet-coordinator@a
 soon says 'was removed from the cluster' journalctl -u oomfleet-coordinator@a
 soon says '^failed$' systemctl show --value -p SubState oomfleet-coordinator@a
 says '^4$' systemctl show --value -p ExecMainStatus oomfleet-coordinator@a
