@@ -238,18 +238,30 @@ API int cuPointerGetAttribute(void** value, int attribute, void* address) {
 
 // Operators like nonzero copy a number that a kernel computed to the host, and size their result by it. No kernel
 // runs, so values.py supplies that number here. It also watches `reads`, to report the numbers that it did not know.
-API struct {
+typedef struct {
   int64_t count;  // the answer to a read of 2 to 8 bytes; negative to copy what is in memory
   int64_t flag;   // the answer to a read of one byte
   int64_t reads;
-} virtual_answer = {.count = -1};
+} Answer;
+
+// The main thread shares this one with autograd's threads, for which it waits.
+API Answer virtual_answer = {.count = -1};
+
+// Python's other threads run beside it, so each has its own.
+static __thread Answer own_answer = {.count = -1};
+static __thread Answer* answer = &virtual_answer;
+
+API Answer* virtual_use_own_answer(void) {
+  answer = &own_answer;
+  return answer;
+}
 
 API int cudaMemcpy(void* to, const void* from, size_t size) {
   bool to_card = contains(card_space.range, to), to_host = !to_card && contains(card_space.range, from);
   bool is_number = to_host && size <= sizeof(int64_t);
-  virtual_answer.reads += is_number;
-  if (is_number && virtual_answer.count >= 0) {
-    memcpy(to, size == 1 ? &virtual_answer.flag : &virtual_answer.count, size);
+  answer->reads += is_number;
+  if (is_number && answer->count >= 0) {
+    memcpy(to, size == 1 ? &answer->flag : &answer->count, size);
   } else if (to_host && size > MAX_COPY_TO_HOST) {
     memset(to, 0, size);
   } else if (!to_card || size <= MAX_COPY_TO_CARD) {

@@ -59,12 +59,25 @@ OVERWRITING = re.compile(r"zero_|fill_|copy_|(trunc_)?normal_|uniform_|random_|\
 
 
 class Answer(ctypes.Structure):
-    """virtual_answer in memory.c."""
+    """Answer in memory.c."""
 
     _fields_ = (("count", ctypes.c_int64), ("flag", ctypes.c_int64), ("reads", ctypes.c_int64))
 
 
 FROM_MEMORY = -1
+
+
+class Answers(threading.local):
+    """Holds the Answer that memory.c uses in the current thread."""
+
+    def __init__(self, library: ctypes.CDLL) -> None:
+        self.library = library
+        self.shared = Answer.in_dll(library, "virtual_answer")
+        self.current = self.shared
+
+    def use_own(self) -> None:
+        use_own_answer = ctypes.CFUNCTYPE(ctypes.POINTER(Answer))(("virtual_use_own_answer", self.library))
+        self.current = use_own_answer().contents
 
 
 @dataclass(frozen=True)
@@ -148,9 +161,9 @@ def ignores_numbers(name: str, inputs: list[Tensor]) -> bool:
 
 
 class Values(torch.overrides.TorchFunctionMode):
-    def __init__(self, answer: Answer) -> None:
+    def __init__(self, answers: Answers) -> None:
         super().__init__()
-        self.answer, self.knowledge, self.randomness = answer, host.Knowledge(), host.CardRandomness()
+        self.answers, self.knowledge, self.randomness = answers, host.Knowledge(), host.CardRandomness()
         self.reads = Reads(self.knowledge)
 
     def __torch_function__(self, func: Function, types: Any, args: tuple[Any, ...] = (), kwargs: dict[str, Any] | None = None) -> Any:
@@ -237,7 +250,7 @@ class Values(torch.overrides.TorchFunctionMode):
 
     def run_large(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any], first: Tensor) -> Any:
         """Runs a function of a tensor that is too large to be known, or arithmetic on made-up floats. Most of a job's calls take this short way."""
-        answer = self.answer
+        answer = self.answers.current
         reads, before = answer.reads, answer.count
         answer.count, answer.flag = 0, True
         try:
@@ -254,7 +267,7 @@ class Values(torch.overrides.TorchFunctionMode):
 
     def run(self, traits: Traits, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Runs a function on the virtual GPU, and supplies the numbers that it reads from the card."""
-        answer = self.answer
+        answer = self.answers.current
         count = self.predict_size(traits.name, func, args, kwargs) if traits.name in MASKING or traits.name in COUNTING else None
         if traits.name in FILTERING:
             count = count_candidates(traits.name, find_tensors((args, *kwargs.values()), [])[0])
@@ -278,8 +291,8 @@ class Values(torch.overrides.TorchFunctionMode):
             note_site("check")
         node = count is not None and getattr(args[0] if traits.in_place else result, "grad_fn", None)
         if node:  # the backward pass applies the same mask
-            node.register_prehook(lambda _: setattr(answer, "count", count))
-            node.register_hook(lambda *_: setattr(answer, "count", 0))
+            node.register_prehook(lambda _: setattr(self.answers.current, "count", count))
+            node.register_hook(lambda *_: setattr(self.answers.current, "count", 0))
         return result
 
     def predict_size(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> int | None:
@@ -376,11 +389,12 @@ class Values(torch.overrides.TorchFunctionMode):
         is_tied = name in ("equal", "allclose") and len(inputs) == 2 and host.is_same(*inputs)  # a test for tied weights
         if not is_tied and not all(map(self.knowledge.is_known, inputs)) and self.reads.note(inputs) and len(inputs) == 1:
             self.reads.settle(inputs)
-        before, self.answer.count = self.answer.count, FROM_MEMORY
+        answer = self.answers.current
+        before, answer.count = answer.count, FROM_MEMORY
         try:
             result = func(*args, **kwargs)
         finally:
-            self.answer.count = before
+            answer.count = before
         if name in ("tolist", "numpy", "equal", "allclose", "__contains__") and all(host.is_small(t) and host.storage_of(t) for t in inputs):
             result = host.call_on_host(func, args, kwargs)
             result = result.copy() if name == "numpy" else result
@@ -425,7 +439,7 @@ class Engine:
         return getattr(self.engine, name)
 
     def run_backward(self, *args: Any, **kwargs: Any) -> Any:
-        answer = self.mode.answer
+        answer = self.mode.answers.shared
         before, answer.count, answer.flag = answer.count, 0, True
         try:
             with self.mode:
@@ -436,11 +450,12 @@ class Engine:
 
 def install(library: ctypes.CDLL) -> None:
     """Watches this thread from now on, the backward pass, and threads that start later."""
-    mode = Values(Answer.in_dll(library, "virtual_answer"))
+    mode = Values(Answers(library))
     torch.autograd.Variable._execution_engine = Engine(torch.autograd.Variable._execution_engine, mode)
     run_thread = threading.Thread._bootstrap_inner  # type: ignore[attr-defined]
 
     def run_watched_thread(thread: threading.Thread) -> None:
+        mode.answers.use_own()
         with mode:
             run_thread(thread)
 

@@ -3,6 +3,7 @@
 import ctypes
 import os
 import subprocess
+import threading
 
 import numpy
 import torch
@@ -73,6 +74,23 @@ assert positions.tolist() == list(range(15))  # guess: array
 losses = [scores.mean() for _ in range(3)]
 once, again = ([loss.item() for loss in losses] for _ in range(2))  # guess: number
 assert once == again and once[0] > once[1] > once[2] > 0
+
+# A thread that works on the host, as a DataLoader's does to pin memory, is not blamed for another one's read.
+meeting = threading.Barrier(2)
+loader = threading.Thread(target=lambda: torch.zeros(2).apply_(lambda _: meeting.wait()))
+loader.start()
+meeting.wait()
+assert lengths.sum().item() == 15
+meeting.wait()
+loader.join()
+
+# A mask that a thread has applied holds in the backward pass, which runs in yet another one.
+selected = []
+worker = threading.Thread(target=lambda: selected.append(layer(torch.randn(3, 7, 4096, device="cuda"))[mask]))
+worker.start()
+worker.join()
+assert selected[0].shape == (15, 4096)
+selected[0].mean().backward()
 
 # Tied weights are equal, whatever they hold.
 assert torch.equal(layer.weight, layer.weight.data)
