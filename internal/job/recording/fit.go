@@ -128,6 +128,7 @@ type cardQuestion struct {
 
 func (r *Run) judge(q cardQuestion) (Verdict, string) {
 	card, need := q.card.String(), cmp.Or(q.AllocatorBoundary, q.Least())
+	hasEstimate := q.IsEstimate() && q.Estimate > 0
 	switch end := readHints(r.Meta); { // how the job ended is known only after the run was read
 	case end.RefusedCard && !q.isOther:
 		return No, "the job itself found " + card + " too small, and stopped before it allocated what it needs"
@@ -137,12 +138,12 @@ func (r *Run) judge(q cardQuestion) (Verdict, string) {
 		return Unknown, "the job seems to size itself from the GPU, and ran on another model"
 	case need > q.room:
 		return r.judgeTooLarge(q, need, end.Failed)
-	case q.IsEstimate() && q.Estimate > 0 && q.Estimate <= q.room+q.outside:
-		return Unknown, q.describeRoom()
-	case q.IsEstimate() && q.Estimate > 0:
-		return Unknown, "the estimate is too large for " + card + ", but rests on a guess"
-	case q.Cap == 0 || end.Failed:
+	case end.Failed || (q.Cap == 0 && !hasEstimate):
 		return Unknown, "the recording does not show all that the job needs"
+	case hasEstimate && q.Estimate <= q.room+q.outside:
+		return Unknown, q.describeRoom()
+	case hasEstimate:
+		return Unknown, "the estimate is too large for " + card + ", but rests on a guess"
 	case q.Cap+sizing.OutsidePyTorch.Fixed() > q.room:
 		return Barely, card + " has room for this run, but not for the margin"
 	case q.EndsBeforeSettling():

@@ -55,6 +55,8 @@ func TestVerdicts(t *testing.T) {
 		{Hints{Guessed: []string{"cuSOLVER"}}, []int64{9000}, "unknown:"},
 		{Hints{Guessed: []string{"cuSOLVER"}}, []int64{9000, 2000}, "unknown: probably NOT"},
 		{Hints{Failed: true}, []int64{9000}, "unknown:"},
+		{Hints{Guessed: []string{"cuSOLVER"}}, []int64{200}, "very likely:"},
+		{Hints{Guessed: []string{"cuSOLVER"}, Failed: true}, []int64{200}, "unknown: the recording does not show"},
 		{Hints{GuessEffects: GuessEffects{Handler: "job.py:3"}}, []int64{20000}, "unknown:"},
 		{convolutions, []int64{9000, -20000}, "yes:"},
 		{convolutions, []int64{9000, 1100}, "NO:"},

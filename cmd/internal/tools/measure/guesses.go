@@ -139,13 +139,16 @@ func (m *Measurement) explainDryFailure(r run) {
 	case m.job.isSandboxed() && r.findLast(virtualgpu.Download) != "":
 		m.downloadAdvice = "a dry run has no network, so download this first: hf download " +
 			r.findLast(virtualgpu.Download)
-	case m.job.isSandboxed() && networkError.MatchString(m.Error):
+	case m.job.isSandboxed() && networkError.MatchString(m.Error) && !crash.MatchString(m.Error): // CUDA's have a link
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
 	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too
 	case strings.HasPrefix(m.Error, "NVMLError"):
 		note = "the virtual GPU answers only the usual calls of NVML" + blameless
 	case fault != "":
 		note = "the error arose in the virtual GPU's own code (" + fault + ")" + blameless + "; please report it"
+	case call == "cudaIpcGetMemHandle":
+		note = "the job sends a tensor on the GPU to another process, which the virtual GPU cannot do; " +
+			"if that is a DataLoader's worker, keep the model out of its dataset and collator, or use num_workers=0"
 	case call != "":
 		note = "the virtual GPU refused " + call + blameless
 	case r.findLast(virtualgpu.OwnRuntime) != "":

@@ -22,6 +22,7 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 		{"ValueError: wrong shape", virtualgpu.Fault, "own code (here)", true},
 		{"exit code 139", virtualgpu.Optional, "crashed", true},
 		{"RuntimeError: CUDA error: operation not supported", virtualgpu.Unsupported, "refused here", true},
+		{"AcceleratorError: CUDA error: see https://docs.nvidia.com", virtualgpu.Unsupported, "refused here", true},
 		{"ModuleNotFoundError: No module named 'requests_http'", virtualgpu.Value, "", false},
 		{"URLError: <urlopen error [Errno -3] Temporary failure in name resolution>", virtualgpu.Value, "no network", false},
 		{"OSError: We couldn't connect to 'https://huggingface.co' to load the files", virtualgpu.Optional, "no network", false},
@@ -34,6 +35,18 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 		if !strings.Contains(notes, c.note) || (notes == "") != (c.note == "") || m.MayHaveFailedByDryRun() != c.doubted {
 			t.Errorf("%+v: notes %q", c, notes)
 		}
+	}
+}
+
+func TestAJobThatSendsItsModelToAWorkerIsToldWhatToChange(t *testing.T) {
+	const failure = "AcceleratorError: CUDA error: operation not supported"
+	m := &Measurement{Outcome: Failed, Error: failure, source: source{job: Job{DryRun: &DryRun{}}}}
+	refusal := virtualgpu.Guess{Kind: virtualgpu.Unsupported, What: "cudaIpcGetMemHandle"}
+
+	m.addDryRunNotes(run{dryRunFindings: dryRunFindings{guesses: []virtualgpu.Guess{refusal}}})
+
+	if notes := strings.Join(m.Notes, "\n"); !strings.Contains(notes, "num_workers=0") {
+		t.Errorf("notes %q", notes)
 	}
 }
 
