@@ -164,7 +164,26 @@ var mayAlwaysDiffer = []intention{
 }
 
 // sinceLastRelease has the further ways in which this release is meant to differ from the last one.
-var sinceLastRelease = []intention{}
+var sinceLastRelease = []intention{
+	{
+		`^(guessed )?quota: a field (is new: \.article\.against|has changed: \.article\.(verdict|waste_bytes))$`,
+		"a rule of thumb for PyTorch's memory is compared with the cap",
+	},
+	{`^(guessed )?quota: a field is new: \.settings_use$`, "it says whether a variable can carry the cap"},
+	{
+		`^(guessed )?quota: a field has changed: \.reasons\.message$`,
+		"a test run still counts while a sweep measures its size again",
+	},
+	{
+		`^formula: a field (is new: \.missing\.group\.(cuda|torch)|has changed: \.missing\.(message|reason))$`,
+		"a sweep is fitted as soon as its own cells are done",
+	},
+	{
+		`^formula: a (reason is gone: no_revision|field has changed: ` +
+			`\.(coefficients\.(notes|revision)|(coefficients\.)?reasons\.(code|level|message)))$`,
+		"a formula keeps its revision meanwhile",
+	},
+}
 
 // explainDifference returns "" unless a kind of difference is intended.
 func explainDifference(kind string) string {
