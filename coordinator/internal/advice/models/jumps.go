@@ -40,9 +40,7 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 		return vouched
 	}
 	vouched.Range = vouched.Range.Within(m.Span())
-	if known.Noise() > 0 {
-		vouched.Range = vouched.Range.Without(listAboveChecks(m, checks)...)
-	}
+	vouched.Range = vouched.Range.Without(listAboveChecks(m, known, checks)...)
 	unchecked := ListUncheckedSides(m, known, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
@@ -60,7 +58,10 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 
 // listAboveChecks returns the lengths above all check runs, if a step could lie there. Check runs usually vouch for
 // somewhat longer inputs too. But a job that has one jump may have more, and noise can hide them from the model.
-func listAboveChecks(m jumps.Map, checks []*facts.Fact) formulaset.Sizes {
+func listAboveChecks(m jumps.Map, known *facts.Knowledge, checks []*facts.Fact) formulaset.Sizes {
+	if m.IsZero() || known.Noise() == 0 {
+		return nil
+	}
 	lengths := lists.Map(lists.Keep(checks, isTest), func(f *facts.Fact) int { return f.SeqLen })
 	if len(lengths) == 0 { // its sides are then unchecked anyway
 		return nil
@@ -71,10 +72,31 @@ func listAboveChecks(m jumps.Map, checks []*facts.Fact) formulaset.Sizes {
 
 	// A check run is often just below a swept length, and no step can hide between those two.
 	above := slices.Max(lengths) + 1
-	if slices.ContainsFunc(m.Recorded(), func(s facts.Size) bool { return s.SeqLen == above }) {
+	for hasRecordedLength(m, above) {
 		above++
 	}
 	return formulaset.Sizes{{SeqLen: facts.From(above), Batch: facts.From(1)}}
+}
+
+func hasRecordedLength(m jumps.Map, length int) bool {
+	return slices.ContainsFunc(m.Recorded(), func(s facts.Size) bool { return s.SeqLen == length })
+}
+
+// ListZonesAboveChecks returns the zone in which one check run vouches for all of some sizes that lie above the others.
+// It has the longest of their lengths without a recording. There is none unless listAboveChecks doubts some of them.
+func (s *Set) ListZonesAboveChecks(sizes formulaset.Sizes) []checkruns.Zone {
+	m := s.jumps()
+	doubted := sizes.Without(sizes.Without(listAboveChecks(m, s.known, s.checks())...)...)
+	if len(doubted) == 0 {
+		return nil
+	}
+
+	length := doubted.Span().SeqLen[1]
+	for hasRecordedLength(m, length) {
+		length--
+	}
+	longest := doubted.Within(proto.Domain{SeqLen: proto.Range{length, length}, Batch: facts.From(1)})
+	return []checkruns.Zone{{Sizes: longest, Why: "at the long end"}}
 }
 
 // listCheckedStretches returns the parts of a side that would count as checked if they were all of it. Each lies

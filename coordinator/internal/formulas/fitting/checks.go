@@ -74,6 +74,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 		g.Zones = checkruns.ListCorners(sizes.Without(vouched.Between...), vouched.Between)
 	}
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
+	g.Zones = append(g.Zones, f.answers.Models.ListZonesAboveChecks(sizes)...)
 	if len(sizes) > 0 {
 		span := sizes.Span()
 		g.Zones = append(g.Zones, g.ListGuessZones(f.answers.Models.ListWideGuesses(span.Batch[1]), span)...)

@@ -23,6 +23,7 @@ func TestRareHistories(t *testing.T) {
 		"a matrix asks for the size of a check run":    1532,
 		"a cell that was given up joins a new sample":  1936,
 		"a cancelled sweep allowed more check runs":    1938,
+		"other settings have run at the long end":      1799576658,
 	} {
 		t.Run(name, func(t *testing.T) { play(t, seed, 1) })
 	}
