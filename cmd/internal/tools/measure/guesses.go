@@ -139,7 +139,8 @@ func (m *Measurement) explainDryFailure(r run) {
 	case m.job.isSandboxed() && r.findLast(virtualgpu.Download) != "":
 		m.downloadAdvice = "a dry run has no network, so download this first: hf download " +
 			r.findLast(virtualgpu.Download)
-	case m.job.isSandboxed() && networkError.MatchString(m.Error) && !crash.MatchString(m.Error): // CUDA's have a link
+	// An error of CUDA ends with a link to its manual, whose "https" would look like a failed download.
+	case m.job.isSandboxed() && networkError.MatchString(m.Error) && !crash.MatchString(m.Error):
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
 	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too
 	case strings.HasPrefix(m.Error, "NVMLError"):

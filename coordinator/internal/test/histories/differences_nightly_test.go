@@ -181,7 +181,7 @@ var sinceLastRelease = []intention{
 	{
 		`^formula: a (reason is gone: no_revision|field has changed: ` +
 			`\.(coefficients\.(notes|revision)|(coefficients\.)?reasons\.(code|level|message)))$`,
-		"a formula keeps its revision meanwhile",
+		"a formula keeps its revision while a sweep measures one of its sizes again",
 	},
 }
 
