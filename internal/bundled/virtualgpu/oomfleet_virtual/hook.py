@@ -123,6 +123,6 @@ finally:
         if "random" in sys.modules:
             sys.modules["random"].seed(SEED)
     if "OOMFLEET_VIRTUAL_LEFT_OUT" in os.environ:  # in a test run
-        from oomfleet_virtual import sites
+        from oomfleet_virtual import rewriting
 
-        sites.rewrite_users_files(os.environ["OOMFLEET_VIRTUAL_LEFT_OUT"].split("/"))
+        rewriting.rewrite_users_files(os.environ["OOMFLEET_VIRTUAL_LEFT_OUT"].split("/"))

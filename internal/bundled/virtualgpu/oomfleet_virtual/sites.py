@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import atexit
-import builtins
 import dataclasses
 import dis
 import functools
@@ -13,19 +12,17 @@ import json
 import linecache
 import numbers
 import os
-import runpy
 import sys
 import traceback
 from collections import defaultdict
-from collections.abc import Callable, Iterable
-from importlib.machinery import SourceFileLoader
+from collections.abc import Iterable
 from pathlib import Path
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any
 
 from . import failures, libraries, probes
 from .reports import PACKAGE, is_installed, report
-from .source import is_exit, is_same_line
+from .source import is_same_line
 
 if TYPE_CHECKING:
     from .chains import Verdict
@@ -273,57 +270,3 @@ def report_reached_error(failure: list[tuple[FrameType, int]], trees: dict[str, 
         start = max((node.lineno for node in statements if node.lineno <= line <= (node.end_lineno or 0)), default=line)
         if f"{path}:{start}" in reached and not failures.checks_true_copies(*failure[-1]):
             report("reached error", f"{path}:{line}")
-
-
-def compile_for_test(path: str, exits: list[str]) -> CodeType:
-    """Compiles a file without its `break` or exit at the lines in exits, and with the wanted probes."""
-
-    class Rewriter(ast.NodeTransformer):
-        def visit(self, node: Any) -> Any:
-            if (isinstance(node, ast.Break) or is_exit(node)) and f"{os.path.basename(path)}:{node.lineno}" in exits:
-                report("left out", f"{path}:{node.lineno}")
-                return ast.copy_location(ast.Pass(), node)
-            if type(node).__name__ != "MatchValue":  # a pattern cannot hold a call
-                self.generic_visit(node)
-            if not isinstance(node, ast.expr) or (name := probes.name_probe(path, node)) not in probes.wanted:
-                return node
-            probes.kinds.setdefault(name, set())
-            if not isinstance(getattr(node, "ctx", ast.Load()), ast.Load):
-                return node
-            return ast.copy_location(ast.Call(ast.Name("__probe__", ast.Load()), [ast.Constant(name), node], []), node)
-
-    builtins.__probe__ = probes.probe  # type: ignore[attr-defined]
-    tree = ast.fix_missing_locations(Rewriter().visit(ast.parse(read_source(path))))
-    return compile(tree, path, "exec", dont_inherit=True)  # type: ignore[no-any-return]
-
-
-def rewrite_users_files(exits: list[str]) -> None:
-    """Makes the user's files run as a test run needs them. Each exit is NAME:LINE."""
-    for listed in Path(SHARED).glob("*.probes"):
-        probes.wanted.update(listed.read_text(encoding="utf-8").splitlines())
-    names = {place.partition(":")[0] for place in (*exits, *probes.wanted)}
-
-    def recompile(path: str) -> CodeType | None:
-        is_wanted = os.path.basename(path) in names and not is_installed(path)
-        return compile_for_test(path, exits) if is_wanted else None
-
-    def run_script(frame: FrameType, *_: Any) -> None:
-        """Is the trace function until the main script begins. Python offers no other hook for that, so it runs the script itself."""
-        if frame.f_globals.get("__name__") == "__main__":
-            sys.settrace(None)
-            if frame.f_back is None and (code := recompile(frame.f_code.co_filename)):
-                sys.call_tracing(exec, (code, frame.f_globals))  # or else caught.py could not trace it
-                raise SystemExit
-
-    get_code: Callable[..., Any] = SourceFileLoader.get_code
-    run_code: Callable[..., Any] = runpy._run_code  # type: ignore[attr-defined]
-
-    def get_test_code(loader: SourceFileLoader, name: str) -> Any:
-        return recompile(loader.get_filename(name)) or get_code(loader, name)
-
-    def run_test_code(code: CodeType, *args: Any, **kwargs: Any) -> Any:
-        return run_code(recompile(code.co_filename) or code, *args, **kwargs)
-
-    SourceFileLoader.get_code = get_test_code  # type: ignore[method-assign,assignment]
-    runpy._run_code = run_test_code  # type: ignore[attr-defined]
-    sys.settrace(run_script)

@@ -16,7 +16,7 @@ import tempfile
 
 import numpy
 import torch
-from oomfleet_virtual import chains, libraries, made_up, probes, sites
+from oomfleet_virtual import chains, libraries, made_up, probes, rewriting, sites
 
 
 def list_scripts():
@@ -52,7 +52,7 @@ def observe(text, values="usual", first=None, shared=None):
         os.chdir(folder)
         linecache.cache["job.py"] = (len(text), None, text.splitlines(True), "job.py")
         probes.wanted = first.flow.probes if first else set()
-        code = sites.compile_for_test("job.py", [])
+        code = rewriting.compile_for_test("job.py", [])
         with contextlib.suppress(*[SystemExit, Exception] if first else []):  # milder values would be tried then
             exec(code, variables)  # noqa: S102
     sites.judged = None
