@@ -54,11 +54,15 @@ func TestAttentionWorkspacesAreThoseThatCuDNNPlans(t *testing.T) {
 		fmt.Fprintf(&driver, "int %s(void) { return 0; }\n", name)
 	}
 	run(nil, driver.String(), "cc", "-shared", "-fPIC", "-x", "c", "-o", filepath.Join(folder, "libcuda.so.1"), "-")
-	run(nil, "", python, "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile", "--target", folder, "nvidia-cudnn-frontend==1.35.1")
-	runtime, _ := filepath.Glob(filepath.Join(python, "../../lib/*/site-packages/nvidia/cu13/lib"))
+
+	// cuDNN's frontend has no build for Python 3.15. So an older Python plans, with the libraries of the newest torch.
+	planner := torchtest.Python(t)
+	run(nil, "", planner, "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile", "--target", folder,
+		"nvidia-cudnn-frontend==1.36.0", "cuda-bindings==13.5.1", "cuda-pathfinder==1.10.2")
+	runtime, _ := filepath.Glob(filepath.Join(python, "../../lib/*/site-packages/nvidia/*/lib"))
 	env := append(os.Environ(), "PYTHONPATH="+folder, "LD_LIBRARY_PATH="+strings.Join(append(runtime, folder), ":"))
 	for _, card := range []string{"H100", "B200"} {
-		planned := run(env, "", python, "testdata/attention.py", card, "planned")
+		planned := run(env, "", planner, "testdata/attention.py", card, "planned")
 		allocated := run(openCard(t, card).Environ(os.Environ()), "", python, "testdata/attention.py", card)
 		if len(planned) == 0 || len(planned) != len(allocated) {
 			t.Fatalf("%s: planned %v, allocated %v", card, planned, allocated)
