@@ -7,7 +7,7 @@ import (
 
 // Version is the version of this source tree. It heads CHANGELOG.md and stands in
 // python/pyproject.toml and kubernetes/kustomization.yaml; tests keep them equal.
-const Version = "0.15.0"
+const Version = "0.16.0"
 
 // Commit returns the commit that the running program was built from, or "" if Go did not record it.
 func Commit() string {

@@ -8,8 +8,8 @@ resources: [namespace.yaml, coordinator.yaml, agent.yaml, webhook.yaml]
 # components: [every-node]
 # Keep a release's own tag. With one that moves, a restarted pod would upgrade itself, and could change the raft format.
 images:
-  - {name: oomfleet-coordinator, newName: registry.example/oomfleet-coordinator, newTag: 0.15.0}
-  - {name: oomfleet-agent, newName: registry.example/oomfleet-agent, newTag: 0.15.0}
+  - {name: oomfleet-coordinator, newName: registry.example/oomfleet-coordinator, newTag: 0.16.0}
+  - {name: oomfleet-agent, newName: registry.example/oomfleet-agent, newTag: 0.16.0}
 configMapGenerator:
   - {name: fleet, files: [fleet.yaml]}
 secretGenerator:
