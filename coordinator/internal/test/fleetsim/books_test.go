@@ -29,6 +29,8 @@ type books struct {
 	submitted map[proto.MatrixID]bool
 	// restored is the position at which a backup took the registry's place last.
 	restored uint64
+	// newestFence is that of the task that was issued last.
+	newestFence proto.Fence
 }
 
 func newBooks() books {
@@ -45,6 +47,11 @@ func (c *checker) issues(t proto.Task, before registry.View) {
 	if _, known := c.books.issued[run{t.ID, t.Fence}]; known {
 		c.fail("reused", fmt.Sprintf("task %s is issued under fence %d a second time", t.ID, t.Fence))
 	}
+	if newest := c.books.newestFence; t.Fence < newest {
+		c.fail("reused", fmt.Sprintf("task %s is issued under fence %d, after another under %d", t.ID, t.Fence, newest))
+	}
+	c.books.newestFence = t.Fence
+
 	isRepeat := rec != nil && (repeated(before, rec, t) || measuresNoise(before, rec, t))
 	isWanted := isRepeat || (rec != nil && rec.Settled == nil)
 	switch {

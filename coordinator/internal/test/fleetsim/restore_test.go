@@ -19,6 +19,8 @@ type backup struct {
 	// content is the hash of what it holds.
 	content string
 	books   memory
+	// log is what led to it, for rewind. Rewinding to an earlier backup takes those entries out of the cluster's log.
+	log []entry
 }
 
 // gap is by how many positions a restore goes on before the backup's content
@@ -38,7 +40,10 @@ func (c *cluster) keep() *backup {
 		return nil
 	}
 	c.note("a backup is taken at entry %d", v.AppliedIndex)
-	return &backup{text: text.Bytes(), index: v.AppliedIndex, content: v.Content(), books: c.check.remember()}
+	return &backup{
+		text: text.Bytes(), index: v.AppliedIndex, content: v.Content(),
+		books: c.check.remember(), log: c.log[:v.AppliedIndex],
+	}
 }
 
 // restore puts a backup into the registry's place, as raftnode.Node.Restore does:
@@ -93,8 +98,8 @@ func (c *cluster) restore(b *backup) {
 // rewind is a restore that goes on where the backup was taken: positions, and with
 // them fences, come a second time.
 func (c *cluster) rewind(b *backup) {
-	c.log = c.log[:b.index]
-	maps.DeleteFunc(c.hashes, func(index uint64, _ string) bool { return index > b.index })
+	c.log = slices.Clone(b.log)
+	clear(c.hashes)
 	for _, n := range c.nodes {
 		n.stored, n.applied, n.machine = nil, 0, registry.New()
 		if n.up {
