@@ -354,6 +354,7 @@ func (o *oracle) checkTrustLasts(trusted lastingTrust) {
 func (o *oracle) checkRecovery() {
 	o.undisturbed = lastingTrust{}
 	o.calmDown()
+	isHealPartial := o.hasCancelledRecordings()
 	o.healStore()
 	o.work(untilAtRest)
 	o.checkCatchUp()
@@ -361,7 +362,7 @@ func (o *oracle) checkRecovery() {
 	wanted := lists.Keep(o.matrices, func(m *oracleMatrix) bool { return m.checks > 0 })
 	const mostTries = 2
 	for range mostTries {
-		o.followMessages()
+		o.followMessages(isHealPartial)
 	}
 	for _, m := range wanted {
 		for _, q := range o.listQuestions(m) {
@@ -371,6 +372,17 @@ func (o *oracle) checkRecovery() {
 		}
 	}
 	o.checkAgainstFreshFleet()
+}
+
+// hasCancelledRecordings reports whether a cancelled cell has a recording. Healing leaves that out if it is lost, and
+// the cell is bisected once it resumes.
+func (o *oracle) hasCancelledRecordings() bool {
+	for _, record := range o.Replica.View().Records.All() {
+		if record.State() == proto.CellCancelled && record.Recording() != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // checkDefaultsSuffice checks the part of property 5 that needs no message: whatever other teams sweep, the default
@@ -393,7 +405,7 @@ func (o *oracle) checkDefaultsSuffice() {
 }
 
 // followMessages does once for each matrix what the warnings about it say.
-func (o *oracle) followMessages() {
+func (o *oracle) followMessages(isHealPartial bool) {
 	for _, m := range o.matrices {
 		var doubts warning.List
 		for _, q := range o.listQuestions(m) {
@@ -408,6 +420,10 @@ func (o *oracle) followMessages() {
 		if doubts.Has(warning.Untested, warning.Missed) && m.checks > 0 {
 			m.checks += proto.DefaultChecks
 			m.certify = "edges"
+		}
+		if doubts.Has(warning.BandsUnknown) && isHealPartial { // or else healing must have sufficed
+			o.submitFile(m, true, true)
+			o.work(untilAtRest)
 		}
 		if doubts.Has(warning.VariesWidely) {
 			o.submitFile(m, true, false)
