@@ -354,7 +354,7 @@ func (o *oracle) checkTrustLasts(trusted lastingTrust) {
 func (o *oracle) checkRecovery() {
 	o.undisturbed = lastingTrust{}
 	o.calmDown()
-	isHealPartial := o.hasCancelledRecordings()
+	isHealPartial := o.hasLostCancelledRecording()
 	o.healStore()
 	o.work(untilAtRest)
 	o.checkCatchUp()
@@ -374,11 +374,15 @@ func (o *oracle) checkRecovery() {
 	o.checkAgainstFreshFleet()
 }
 
-// hasCancelledRecordings reports whether a cancelled cell has a recording. Healing leaves that out if it is lost, and
-// the cell is bisected once it resumes.
-func (o *oracle) hasCancelledRecordings() bool {
+// hasLostCancelledRecording reports whether the store lacks the recording of a cancelled cell. Healing leaves that
+// out, and the cell is bisected once it resumes.
+func (o *oracle) hasLostCancelledRecording() bool {
 	for _, record := range o.Replica.View().Records.All() {
-		if record.State() == proto.CellCancelled && record.Recording() != nil {
+		run := record.Recording()
+		if record.State() != proto.CellCancelled || run == nil || run.Trace == nil {
+			continue
+		}
+		if _, isStored := o.Memory.Events[run.Trace.Digest]; !isStored {
 			return true
 		}
 	}
